@@ -57,7 +57,7 @@
   seeds: 2000
   breaks: [I1, I2, I5]
   edits:
-    - file: crates/core/src/replication/semisync.rs
+    - file: crates/core/src/replication/semisync/mod.rs
       find: (k, ackers) => Some(ackers - k + 1),
       put: (k, ackers) => Some(ackers - k),
 
@@ -69,7 +69,7 @@
   seeds: 400
   breaks: [I1, I2, I5]
   edits:
-    - file: crates/core/src/replication/semisync.rs
+    - file: crates/core/src/replication/semisync/mod.rs
       find: if member.retains_acked_data(&agent.incarnation, level) {
       put: if member.retains_acked_data(&agent.incarnation, level) || !agent.incarnation.is_empty() {
 
@@ -115,8 +115,8 @@
       find: "if !gtids.contains(&observed.record.watermark) {"
       put: "if gtids.is_empty() && !observed.record.watermark.is_empty() {"
     - file: crates/core/src/replication/primary_health.rs
-      find: "true => check_watermark(observed).and_then(|()| check_any_member_can_apply(observed)),"
-      put: "true => check_watermark(observed).or(Ok(())),"
+      find: "check_watermark(observed).and_then(|()| check_any_member_can_apply(observed))"
+      put: "check_watermark(observed).or(Ok(()))"
 
 - name: relay-log-recovery
   rule: section 15
@@ -159,7 +159,7 @@
   seeds: 400
   breaks: [I8]
   edits:
-    - file: crates/core/src/replication/semisync.rs
+    - file: crates/core/src/replication/semisync/mod.rs
       find: holders >= observed.record.k as usize
       put: holders < usize::MAX
 
@@ -187,7 +187,7 @@
   what: the primary is made read-only and receivers are stopped before the switchover is recorded
   exhaust: [0, 1, 0, 1, 1]
   edits:
-    - file: crates/core/src/plan.rs
+    - file: crates/core/src/plan/mod.rs
       find: |
         fn plan_running_primary(observed: &Classified<'_>) -> PlanBuilder {
             let mut steps = PlanBuilder::default();
@@ -226,7 +226,7 @@
     - file: crates/core/src/plan/switchover.rs
       find: let fenced = Fenced::proven_by(observed, transition.since).ok()?;
       put: let fenced = Fenced::proven_by(observed, 0).ok()?;
-    - file: crates/core/src/replication/semisync.rs
+    - file: crates/core/src/replication/semisync/mod.rs
       find: "if replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
       put: "if since > 0 && replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
 
@@ -240,7 +240,7 @@
     - file: crates/core/src/plan/switchover.rs
       find: let fenced = Fenced::proven_by(observed, transition.since).ok()?;
       put: let fenced = Fenced::proven_by(observed, 0).ok()?;
-    - file: crates/core/src/replication/semisync.rs
+    - file: crates/core/src/replication/semisync/mod.rs
       find: "if replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
       put: "if since > 0 && replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
 
@@ -249,14 +249,14 @@
   what: a replica counts as fenced once it confirms the version, even if its state was read earlier
   exhaust: [1, 0, 1, 1, 0]
   edits:
-    - file: crates/core/src/replication/semisync.rs
+    - file: crates/core/src/replication/semisync/mod.rs
       find: |
         if server.as_of_version < since {
             return Err(FencingGap::GtidsNotRead);
       put: |
         if server.as_of_version < since && since == 0 {
             return Err(FencingGap::GtidsNotRead);
-    - file: crates/core/src/replication/semisync.rs
+    - file: crates/core/src/replication/semisync/mod.rs
       find: "if replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
       put: "if since == 0 && replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
 
@@ -265,7 +265,7 @@
   what: a connecting receiver thread is left running and treated as stopped
   exhaust: [2, 1, 0, 1, 0]
   edits:
-    - file: crates/core/src/replication/semisync.rs
+    - file: crates/core/src/replication/semisync/mod.rs
       find: "if replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
       put: "if replication.is_some_and(|r| r.receiver == ReceiverState::Yes) {"
     - file: testing/sim/src/model_check/commands.rs
@@ -281,7 +281,7 @@
   what: failover fences one semi-sync replica too few
   exhaust: [2, 0, 0, 1, 0]
   edits:
-    - file: crates/core/src/replication/semisync.rs
+    - file: crates/core/src/replication/semisync/mod.rs
       find: (k, ackers) => Some(ackers - k + 1),
       put: (k, ackers) => Some(ackers - k),
 
@@ -290,7 +290,7 @@
   what: a semi-sync replica that lost its page cache still counts toward a lossless failover
   exhaust: [2, 0, 0, 1, 0]
   edits:
-    - file: crates/core/src/replication/semisync.rs
+    - file: crates/core/src/replication/semisync/mod.rs
       find: if member.retains_acked_data(&agent.incarnation, level) {
       put: if member.retains_acked_data(&agent.incarnation, level) || !agent.incarnation.is_empty() {
 
@@ -450,7 +450,7 @@
   seeds: 800
   breaks: [I12]
   edits:
-    - file: crates/core/src/replication/replica_state.rs
+    - file: crates/core/src/replication/replica_state/mod.rs
       find: |
         let errant = server.received().subtract(&allowed_gtids(observed, source));
         if errant.is_empty() {
@@ -460,10 +460,10 @@
             return ReplicaState::NeedsAttach;
         }
         if errant.is_empty() {
-    - file: crates/core/src/replication/replica_state.rs
+    - file: crates/core/src/replication/replica_state/mod.rs
       find: let errant = foreign.subtract(&foreign.only(source.uuid));
       put: let errant = foreign.subtract(&foreign);
-    - file: crates/core/src/replication/replica_state.rs
+    - file: crates/core/src/replication/replica_state/mod.rs
       find: |
         let errant = data.binlog.union(&data.relay).subtract(&known);
         if errant.is_empty() {
@@ -491,7 +491,7 @@
   story: 23
   seeds: 300
   edits:
-    - file: crates/core/src/replication/replica_state.rs
+    - file: crates/core/src/replication/replica_state/mod.rs
       find: |
         match &data.rollback {
             Some(rollback) => {
@@ -521,7 +521,7 @@
   seeds: 300
   breaks: [I1, I2, I8]
   edits:
-    - file: crates/core/src/autonomous.rs
+    - file: crates/core/src/autonomous/mod.rs
       find: "if found >= topology.k {"
       put: "if found <= topology.k {"
 
@@ -533,7 +533,7 @@
   seeds: 400
   breaks: [I1, I2, I5, I7]
   edits:
-    - file: crates/core/src/autonomous.rs
+    - file: crates/core/src/autonomous/mod.rs
       find: "if let Some(id) = &topology.transition {"
       put: "if let Some(id) = topology.transition.as_ref().filter(|id| id.is_empty()) {"
 
@@ -585,14 +585,14 @@
   seeds: 300
   breaks: [I1, I5, I7, I10]
   edits:
-    - file: crates/core/src/replication/semisync.rs
+    - file: crates/core/src/replication/semisync/mod.rs
       find: |
         if server.as_of_version < since {
             return Err(RemovalWait::AccountNotLocked);
       put: |
         if server.as_of_version < since && since == 0 {
             return Err(RemovalWait::AccountNotLocked);
-    - file: crates/core/src/replication/semisync.rs
+    - file: crates/core/src/replication/semisync/mod.rs
       find: "Some(unlocked) if unlocked.contains(&member.ordinal) => {"
       put: "Some(unlocked) if unlocked.contains(&member.ordinal) && since == 0 => {"
 
@@ -604,7 +604,7 @@
   seeds: 300
   breaks: [I1, I5, I7, I10]
   edits:
-    - file: crates/core/src/replication/semisync.rs
+    - file: crates/core/src/replication/semisync/mod.rs
       find: acks_off && (no_data || has_seen_record(observed, ordinal, agent))
       put: acks_off || !acks_off || no_data || has_seen_record(observed, ordinal, agent)
 
@@ -617,7 +617,7 @@
   seeds: 300
   breaks: [I1, I4, I5]
   edits:
-    - file: crates/core/src/replication/semisync.rs
+    - file: crates/core/src/replication/semisync/mod.rs
       find: if member.retains_acked_data(&agent.incarnation, level) {
       put: if level == DurabilityLevel::Fsynced || member.retains_acked_data(&agent.incarnation, level) {
 
@@ -650,7 +650,7 @@
   seeds: 100
   breaks: [I15]
   edits:
-    - file: crates/core/src/autonomous.rs
+    - file: crates/core/src/autonomous/mod.rs
       find: "standby: record.standby,"
       put: "standby: false,"
 

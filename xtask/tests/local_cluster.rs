@@ -314,10 +314,8 @@ fn check_link_cut(cluster: &Cluster) {
 }
 
 fn check_freeze_and_thaw(cluster: &Cluster) {
-    let (node, pod) = (
-        cluster.node("kz-2").unwrap(),
-        address_of(cluster, "pod", ".status.podIP"),
-    );
+    let node = cluster.node("kz-2").unwrap();
+    let pod = address_of(cluster, "pod", ".status.podIP");
     node.freeze().unwrap();
     assert!(
         accepts_connection(cluster, &pod, 3306),

@@ -149,7 +149,8 @@ async fn measure_startup() {
         instance.start();
         let has_data = |state: &wire::AgentState| matches!(state.volume, VolumeState::Data { .. });
         instance.wait_for_state("data", has_data).await;
-        let (reported, pid) = (started.elapsed(), agent_pid(instance));
+        let reported = started.elapsed();
+        let pid = agent_pid(instance);
         let mut stream = instance.watch().await.unwrap();
         cluster.execute(0, Command::Boot).await;
         while !stream

@@ -68,10 +68,8 @@ async fn measure(name: &str, source: &Source, copy: impl Future<Output = Duratio
     let (stop, mut stopped) = oneshot::channel::<()>();
     let mut client = source.root().await;
     let writer = tokio::spawn(async move {
-        let (mut slowest, mut pace) = (
-            Duration::ZERO,
-            tokio::time::interval(Duration::from_millis(20)),
-        );
+        let mut slowest = Duration::ZERO;
+        let mut pace = tokio::time::interval(Duration::from_millis(20));
         while stopped.try_recv().is_err() {
             let started = pace.tick().await.max(tokio::time::Instant::now());
             client

@@ -132,18 +132,20 @@ impl Options {
     /// The CAs that may identify clients and agents. A user's CA is trusted only for mysqld's server
     /// certificate.
     pub(crate) fn cluster_ca_file(&self) -> &'static str {
-        match self.tls_path(layout::TLS_CLUSTER_CA).exists() {
-            true => layout::TLS_CLUSTER_CA,
-            false => layout::TLS_CA,
+        if self.tls_path(layout::TLS_CLUSTER_CA).exists() {
+            layout::TLS_CLUSTER_CA
+        } else {
+            layout::TLS_CA
         }
     }
 
     /// The files for mysqld's `ssl_ca`, `ssl_cert` and `ssl_key`.
     pub(crate) fn server_tls_files(&self) -> [&'static str; 3] {
         let ca = self.cluster_ca_file();
-        match self.tls_path(layout::TLS_SERVER_CERT).exists() {
-            true => [ca, layout::TLS_SERVER_CERT, layout::TLS_SERVER_KEY],
-            false => [ca, layout::TLS_CERT, layout::TLS_KEY],
+        if self.tls_path(layout::TLS_SERVER_CERT).exists() {
+            [ca, layout::TLS_SERVER_CERT, layout::TLS_SERVER_KEY]
+        } else {
+            [ca, layout::TLS_CERT, layout::TLS_KEY]
         }
     }
 

@@ -4,6 +4,8 @@
 //! deserialize, or it would break the watch for all resources. `manifests::validate` checks a spec
 //! again before objects are built from it.
 
+#![warn(missing_docs)]
+
 mod backup;
 mod backup_rules;
 mod backup_status;
@@ -56,7 +58,7 @@ pub use network::{ServiceTemplate, ServiceType, TlsSpec, TrafficPolicy};
 pub use pod_template::{EMBEDDED_POD_FIELDS, PodTemplate};
 pub use settings::{
     REMOVED_SETTINGS, RemovedSetting, SettingValue, SettingsPolicy, SettingsRule, image_series,
-    is_enforced_value, option_name, removed_setting, render_settings_page, settings_policy,
+    is_enforced_value, removed_setting, render_settings_page, settings_policy,
 };
 pub use source::{
     PromotionPolicy, SeedPolicy, SourcePhase, SourceSpec, SourceStatus, SourceTlsMode,

@@ -179,7 +179,8 @@ pub fn managed_setting(key: &str) -> Option<&'static ManagedSetting> {
 
 /// Whether `key` is a spelling of `name`, in which a trailing `*` matches any suffix.
 pub(crate) fn matches_setting(key: &str, name: &str) -> bool {
-    let (key, name) = (setting_stem(key), setting_stem(name));
+    let key = setting_stem(key);
+    let name = setting_stem(name);
     match name.strip_suffix('*') {
         Some(prefix) => key.starts_with(prefix),
         None => key == name,
@@ -188,8 +189,7 @@ pub(crate) fn matches_setting(key: &str, name: &str) -> bool {
 
 /// Returns a key in lower case, with underscores and without any option prefix.
 pub fn setting_stem(key: &str) -> String {
-    let lower = key.trim().to_ascii_lowercase().replace('-', "_");
-    without_prefixes(&lower).to_owned()
+    without_prefixes(&mycnf::option_name(key)).to_owned()
 }
 
 fn without_prefixes(name: &str) -> &str {

@@ -97,7 +97,8 @@ fn schema_defaults_match_serde_defaults() {
 
 #[test]
 fn backup_validation_matches_case_headers() {
-    let (schema, cases) = (table::schema(&api::backup_crd()), table::cases("backups"));
+    let schema = table::schema(&api::backup_crd());
+    let cases = table::cases("backups");
     table::assert_cases(&schema, &cases, |_| None);
     assert_eq!(table::uncovered_messages(&schema, &cases), [""; 0]);
 }
@@ -108,7 +109,8 @@ fn database_and_user_validation_matches_case_headers() {
         (api::database_crd(), "databases"),
         (api::user_crd(), "users"),
     ] {
-        let (schema, cases) = (table::schema(&crd), table::cases(folder));
+        let schema = table::schema(&crd);
+        let cases = table::cases(folder);
         table::assert_cases(&schema, &cases, |_| None);
         assert_eq!(table::uncovered_messages(&schema, &cases), [""; 0]);
     }

@@ -89,8 +89,11 @@ impl Transaction {
         let format = FormatDescriptionEvent::new(BinlogVersion::Version4);
         let context = BinlogCtx::new(padded.len(), &format, header[4]);
         let event: GtidEvent = ParseBuf(&padded).parse(context).map_err(|_| malformed())?;
-        let tag = event.tag().map(|tag| tag.as_str().parse());
-        let tag = tag.transpose().map_err(|_| malformed())?;
+        let tag = event
+            .tag()
+            .map(|tag| tag.as_str().parse())
+            .transpose()
+            .map_err(|_| malformed())?;
         let microseconds = i64::try_from(event.original_commit_timestamp()).ok();
         let committed_at = microseconds.and_then(|it| Timestamp::from_microsecond(it).ok());
         let remaining_bytes = event.tx_length().checked_sub(gtid_event.len() as u64);
@@ -174,7 +177,8 @@ impl<R: Read> LogReader<R> {
     ) -> io::Result<Option<Vec<String>>> {
         output.write_all(&transaction.gtid_event)?;
         let mut events = self.input.by_ref().take(transaction.remaining_bytes);
-        let (mut header, mut tables) = (EventHeader([0; HEADER_BYTES]), Vec::new());
+        let mut header = EventHeader([0; HEADER_BYTES]);
+        let mut tables = Vec::new();
         while events.limit() > 0 {
             events.read_exact(&mut header.0)?;
             output.write_all(&header.0)?;
@@ -239,7 +243,8 @@ mod tests {
         let mut ends = vec![log.len()];
         for (number, payload) in (1_u64..).zip(payloads) {
             let length = u8::try_from(HEADER_BYTES + 54 + payload.len()).unwrap();
-            let (source, clock) = ([7; 17], [2; 17]);
+            let source = [7; 17];
+            let clock = [2; 17];
             let rest = [1, 0, 0, 0, 0, 0, 0, length, 0, 0, 0, 0];
             let body = [&source[..], &number.to_le_bytes(), &clock, &rest].concat();
             log.extend(event(kind::GTID, &body));

@@ -135,12 +135,15 @@ impl Catalog {
         store: &Store,
         end: Option<&SegmentHeader>,
     ) -> String {
-        let (mut end, mut periods) = (end.cloned(), Vec::<(Timestamp, Timestamp)>::new());
+        let mut end = end.cloned();
+        let mut periods = Vec::<(Timestamp, Timestamp)>::new();
         for _ in 0..LISTED_PERIODS_MAX {
             let Some(header) = end.take() else { break };
             let until = header.complete_until;
-            let from = self.restorable_from(&header).filter(|from| *from <= until);
-            let from = from.filter(|from| periods.last().is_none_or(|later| *from < later.0));
+            let from = self
+                .restorable_from(&header)
+                .filter(|from| *from <= until)
+                .filter(|from| periods.last().is_none_or(|later| *from < later.0));
             periods.extend(from.map(|from| (from, until)));
             if let Some(sequence) = header.last_break.sequence.checked_sub(1) {
                 end = read_header(store, sequence).await.ok();
@@ -149,8 +152,9 @@ impl Catalog {
         let periods = periods
             .iter()
             .rev()
-            .map(|(from, until)| format!("from {from} to {until:.0}"));
-        let periods = periods.collect::<Vec<_>>().join(" and ");
+            .map(|(from, until)| format!("from {from} to {until:.0}"))
+            .collect::<Vec<_>>()
+            .join(" and ");
         match self.backups.last().map(|backup| &backup.manifest) {
             Some(_) if !periods.is_empty() => format!("Restorable times: {periods}"),
             Some(newest) => format!(

@@ -40,9 +40,10 @@ struct Entry {
 
 impl Entry {
     fn size(&self) -> u64 {
-        match self.metadata.is_dir() {
-            true => 0,
-            false => self.metadata.len(),
+        if self.metadata.is_dir() {
+            0
+        } else {
+            self.metadata.len()
         }
     }
 }
@@ -61,9 +62,10 @@ pub(crate) async fn upload(
         let mut entries = Vec::new();
         list_entries(&root, Path::new(""), &mut entries)?;
         let room = format_bytes.min(limit.free_bytes.unwrap_or(u64::MAX));
-        let estimate = match total_size(&entries) > room {
-            true => estimate_compressed_size(&root, &entries)?,
-            false => 0,
+        let estimate = if total_size(&entries) > room {
+            estimate_compressed_size(&root, &entries)?
+        } else {
+            0
         };
         Ok((entries, estimate))
     });
@@ -74,12 +76,15 @@ pub(crate) async fn upload(
         return Err(pieces::too_large(limit.pieces));
     }
     if let Some(free) = limit.free_bytes.filter(|free| at_least > *free) {
-        let (needed, free, url) = (estimate >> 20, free >> 20, store.url());
+        let needed = estimate >> 20;
+        let free = free >> 20;
+        let url = store.url();
         return Err(full(&format!(
             "the backup needs about {needed} MiB, but {url} has {free} MiB free"
         )));
     }
-    let (datadir, progress) = (datadir.to_owned(), progress.clone());
+    let datadir = datadir.to_owned();
+    let progress = progress.clone();
     let produce = move |output: &mut dyn Write| write_tar(output, &datadir, &entries, &progress);
     pieces::upload(store, &data_directory(id), limit.pieces, produce).await
 }
@@ -106,7 +111,8 @@ fn total_size(entries: &[Entry]) -> u64 {
 /// Compresses evenly spaced samples of the files.
 fn estimate_compressed_size(datadir: &Path, entries: &[Entry]) -> io::Result<u64> {
     let stride = total_size(entries).div_ceil(SAMPLES);
-    let (mut offset, mut estimate) = (0, 0);
+    let mut offset = 0;
+    let mut estimate = 0;
     for entry in entries {
         while offset < entry.size() {
             let length = stride.clamp(16 << 10, 1 << 20).min(entry.size());
@@ -127,7 +133,8 @@ fn write_tar(
     entries: &[Entry],
     progress: &Progress,
 ) -> io::Result<()> {
-    let (mut done, total) = (0, total_size(entries).into());
+    let mut done = 0;
+    let total = total_size(entries).into();
     let mut report = |count: usize| {
         done += count as u128;
         progress.advance(done, total);
@@ -182,11 +189,12 @@ pub(crate) async fn download(
     recreate(datadir).await?;
     let total = manifest.pieces.len() as u128;
     let directory = data_directory(&manifest.id);
-    let content = pieces::download(store, &directory, manifest.pieces.clone());
-    let content = content.enumerate().map(|(index, piece)| {
-        progress.advance(index as u128, total);
-        piece
-    });
+    let content = pieces::download(store, &directory, manifest.pieces.clone())
+        .enumerate()
+        .map(|(index, piece)| {
+            progress.advance(index as u128, total);
+            piece
+        });
     let operation = format!("unpack backup {}", manifest.id);
     let datadir = datadir.to_owned();
     pieces::decompress(content, &operation, move |input| unpack(input, &datadir)).await
@@ -246,7 +254,8 @@ mod tests {
     #[tokio::test]
     async fn a_directory_survives_the_store_unless_a_piece_is_damaged() {
         let root = tempfile::tempdir().unwrap();
-        let (source, target) = (root.path().join("source"), root.path().join("target"));
+        let source = root.path().join("source");
+        let target = root.path().join("target");
         let random = random_bytes(PIECE_BYTES / 15 * 16);
         fs::create_dir_all(source.join("empty")).unwrap();
         for name in ["mysql.ibd", "auto.cnf", "private_key.pem"] {
@@ -282,12 +291,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_size_limit_stops_the_upload_as_early_as_it_is_known() {
-        let (root, source) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let root = tempfile::tempdir().unwrap();
+        let source = tempfile::tempdir().unwrap();
         let content = random_bytes(1 << 20).repeat(28);
         fs::write(source.path().join("mysql.ibd"), content).unwrap();
         let zeros = fs::File::create(source.path().join("undo_001")).unwrap();
         zeros.set_len(40 << 20).unwrap();
-        let (store, progress) = (local_store(root.path()), Progress::default());
+        let store = local_store(root.path());
+        let progress = Progress::default();
         for (id, pieces, free_bytes, expected) in [
             ("large", 1, None, (Some("InvalidOption"), 0)),
             ("full", 4, Some(1 << 20), (Some("StoreFull"), 0)),
@@ -310,7 +321,8 @@ mod tests {
         header.set_entry_type(tar::EntryType::Symlink);
         header.set_size(0);
         archive.append_link(&mut header, "link", "..").unwrap();
-        let (content, target) = (archive.into_inner().unwrap(), tempfile::tempdir().unwrap());
+        let content = archive.into_inner().unwrap();
+        let target = tempfile::tempdir().unwrap();
         let error = unpack(&mut content.as_slice(), target.path()).unwrap_err();
         assert!(error.to_string().starts_with("link is not a regular file"));
     }

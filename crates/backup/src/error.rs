@@ -10,48 +10,29 @@ const ER_ACCESS_DENIED: u16 = 1045;
 /// A failure of a backup command.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    /// An option is wrong, so a retry would fail too.
     #[error("{0}")]
     InvalidOption(String),
-    /// Credentials are missing, or the store rejects them.
     #[error("{0}")]
     Credentials(String),
-    /// A request to the store failed.
     #[error("{0}")]
     Store(String),
-    /// An object is missing or does not match its checksum.
     #[error("object {object} {problem}")]
-    Damaged {
-        /// The object's URL.
-        object: String,
-        /// What is wrong with it.
-        problem: String,
-    },
-    /// The store's contents cannot produce the requested state.
+    Damaged { object: String, problem: String },
     #[error("{0}")]
     Unrestorable(String),
-    /// A statement or connection failed.
     #[error("failed to {operation}: {source}")]
     Sql {
-        /// What was attempted.
         operation: String,
-        /// The driver's error.
         source: Box<mysql_async::Error>,
     },
-    /// A file or stream operation failed.
     #[error("failed to {operation}: {source}")]
     Io {
-        /// What was attempted.
         operation: String,
-        /// The system's error.
         source: io::Error,
     },
-    /// Another failure, which a retry may overcome.
     #[error("{message}")]
     Other {
-        /// The condition reason.
         reason: &'static str,
-        /// The problem and the action.
         message: String,
     },
 }

@@ -219,7 +219,8 @@ async fn bounded<T>(
     exchange: impl Future<Output = Result<T, mysql_async::Error>>,
 ) -> Result<T, BackupError> {
     let timed_out = |error| Err(std::io::Error::from(error).into());
-    let result = timeout(QUERY_TIMEOUT, exchange).await;
-    let result = result.unwrap_or_else(timed_out);
+    let result = timeout(QUERY_TIMEOUT, exchange)
+        .await
+        .unwrap_or_else(timed_out);
     result.map_err(BackupError::sql(format!("query {address}")))
 }

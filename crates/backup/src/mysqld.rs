@@ -226,8 +226,11 @@ pub(crate) async fn version(options: &MysqldOptions) -> Result<String, BackupErr
     let mut command = Command::new(&options.program);
     let output = command.args(["--no-defaults", "--version"]).output().await;
     let text = String::from_utf8_lossy(&output.map_err(failed())?.stdout).into_owned();
-    let version = text.split_whitespace().skip_while(|it| *it != "Ver").nth(1);
-    let version = version.map(str::to_owned);
+    let version = text
+        .split_whitespace()
+        .skip_while(|it| *it != "Ver")
+        .nth(1)
+        .map(str::to_owned);
     version.ok_or_else(|| failed()(invalid(format!("unexpected output {text:?}"))))
 }
 
@@ -266,8 +269,12 @@ fn exited(status: io::Result<std::process::ExitStatus>, error_log: &Path) -> Bac
     let status = status.map_or_else(|error| error.to_string(), |status| status.to_string());
     let log = fs::read(error_log).unwrap_or_default();
     let log = String::from_utf8_lossy(&log);
-    let errors = log.lines().filter_map(|line| line.split_once("[ERROR] "));
-    let errors: Vec<&str> = errors.map(|(_, text)| text).take(4).collect();
+    let errors: Vec<&str> = log
+        .lines()
+        .filter_map(|line| line.split_once("[ERROR] "))
+        .map(|(_, text)| text)
+        .take(4)
+        .collect();
     let errors = errors.join(" ");
     let log = log.to_lowercase();
     let is_short_of = |cause: &str| log.contains(cause);
@@ -339,7 +346,8 @@ impl Server {
             Some(encoded) => (charset, encoded),
             None => ("utf8mb4", statement.as_bytes().to_vec()),
         };
-        let (charset, collation) = (quote::literal(charset), quote::literal(collation));
+        let charset = quote::literal(charset);
+        let collation = quote::literal(collation);
         let set = format!("SET character_set_client={charset}, collation_connection={collation}");
         self.execute(&set).await?;
         let executed = self.connection.query_drop(encoded).await;

@@ -44,8 +44,9 @@ impl Progress {
     }
 
     pub(crate) fn advance(&self, done: u128, total: u128) {
-        let percent = (done.min(total) * 100).checked_div(total);
-        let percent = percent.and_then(|percent| u8::try_from(percent).ok());
+        let percent = (done.min(total) * 100)
+            .checked_div(total)
+            .and_then(|percent| u8::try_from(percent).ok());
         self.0.send_modify(|progress| progress.percent = percent);
     }
 }
@@ -166,8 +167,9 @@ async fn serve<T: Serialize + Clone + Send + Sync + 'static>(
     pod: &PodOptions,
     status: watch::Receiver<T>,
 ) -> Result<(), BackupError> {
-    let listener = bind(pod).await;
-    let listener = listener.map_err(BackupError::io("listen for status requests"))?;
+    let listener = bind(pod)
+        .await
+        .map_err(BackupError::io("listen for status requests"))?;
     let current = move || std::future::ready(Json(status.borrow().clone()));
     let router = Router::new()
         .route(PATH_STATUS, get(current))

@@ -68,8 +68,10 @@ fn read_usage(id: u32) -> Option<Usage> {
         return None;
     }
     let io = fs::read_to_string(format!("/proc/{id}/io")).ok()?;
-    let counters = io.lines().filter_map(|line| line.split_once(": "));
-    let counters = counters.filter(|(name, _)| name.ends_with("char") || name.ends_with("bytes"));
+    let counters = io
+        .lines()
+        .filter_map(|line| line.split_once(": "))
+        .filter(|(name, _)| name.ends_with("char") || name.ends_with("bytes"));
     Some(Usage {
         bytes: counters.filter_map(|it| it.1.parse::<u64>().ok()).sum(),
         ticks: number(11)? + number(12)?,

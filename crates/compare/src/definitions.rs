@@ -64,7 +64,8 @@ impl Probe for Database<'_> {
         server: &mut Server,
         _only: Option<&BTreeSet<Aspect>>,
     ) -> Result<Digests<Aspect>, Error> {
-        let (literal, quoted) = (quote::literal(self.name), quote::identifier(self.name));
+        let literal = quote::literal(self.name);
+        let quoted = quote::identifier(self.name);
         let mut objects = Objects::default();
         let query = format!(
             "SELECT default_collation_name, options FROM information_schema.schemata \
@@ -115,8 +116,10 @@ impl Probe for Table<'_> {
         server: &mut Server,
         _only: Option<&BTreeSet<Aspect>>,
     ) -> Result<Digests<Aspect>, Error> {
-        let (quoted, table) = (self.0.quoted(), self.0.condition());
-        let (object, mut objects) = (format!("table {quoted}"), Objects::default());
+        let quoted = self.0.quoted();
+        let table = self.0.condition();
+        let object = format!("table {quoted}");
+        let mut objects = Objects::default();
         let query = format!(
             "SELECT table_collation FROM information_schema.tables \
              WHERE {table} AND table_type='BASE TABLE'"
@@ -153,7 +156,8 @@ impl Probe for View<'_> {
         server: &mut Server,
         _only: Option<&BTreeSet<Aspect>>,
     ) -> Result<Digests<Aspect>, Error> {
-        let (object, mut objects) = (format!("view {}", self.0.quoted()), Objects::default());
+        let object = format!("view {}", self.0.quoted());
+        let mut objects = Objects::default();
         let query = format!(
             "SELECT view_definition, check_option, definer, security_type \
              FROM information_schema.views WHERE {}",

@@ -157,7 +157,8 @@ impl Key {
     /// Takes one index's rows of `information_schema.statistics`.
     fn new(rows: &[Row], columns: &[Column]) -> Self {
         let mut key = Self::default();
-        let (mut is_unique, mut is_ordered) = (true, true);
+        let mut is_unique = true;
+        let mut is_ordered = true;
         for row in rows {
             let quoted = quote::identifier(&row.text(1));
             let column = columns.iter().find(|it| it.quoted == quoted);
@@ -193,9 +194,10 @@ impl Key {
         let mut condition = String::new();
         for (part, value) in self.parts.iter().zip(&bound.literals).rev() {
             let name = &part.column.quoted;
-            let operator = match (edge == Edge::After) == part.is_descending {
-                true => "<",
-                false => ">",
+            let operator = if (edge == Edge::After) == part.is_descending {
+                "<"
+            } else {
+                ">"
             };
             condition = match (condition.is_empty(), edge) {
                 (true, Edge::After) => format!("{name} {operator} {value}"),
@@ -279,9 +281,10 @@ impl Layout {
 
     /// A 64-bit number that identifies a row. Without a unique key, a changed row is another row.
     pub(crate) fn row_id(&self) -> String {
-        match self.key.unique.is_empty() {
-            true => self.row_hash(),
-            false => hash(self.key.unique.iter()),
+        if self.key.unique.is_empty() {
+            self.row_hash()
+        } else {
+            hash(self.key.unique.iter())
         }
     }
 
@@ -300,9 +303,10 @@ impl Layout {
             Some(bound) => self.key.condition(bound, edge),
             None => "TRUE".to_owned(),
         });
-        let hint = match self.key.has_ranges() {
-            true => format!("FORCE INDEX ({})", quote::identifier(&self.key.index)),
-            false => String::new(),
+        let hint = if self.key.has_ranges() {
+            format!("FORCE INDEX ({})", quote::identifier(&self.key.index))
+        } else {
+            String::new()
         };
         let table = self.name.quoted();
         format!("FROM {table} {hint} WHERE {}", conditions.join(" AND "))
@@ -321,9 +325,12 @@ impl Layout {
         if parts.is_empty() {
             return Ok(range);
         }
-        let order = list(parts, |it| match it.is_descending {
-            true => format!("{} DESC", it.column.quoted),
-            false => it.column.quoted.clone(),
+        let order = list(parts, |it| {
+            if it.is_descending {
+                format!("{} DESC", it.column.quoted)
+            } else {
+                it.column.quoted.clone()
+            }
         });
         let query = format!(
             "SELECT {}, {} {} ORDER BY {order} LIMIT {}, 1",
@@ -345,10 +352,10 @@ impl Layout {
     /// Describes a range, such as "`id` after 10 through 20". `None` for the whole table.
     pub(crate) fn describe(&self, range: &Range) -> Option<String> {
         let edges = [("after", &range.after), ("through", &range.through)];
-        let edges = edges
+        let edges: String = edges
             .into_iter()
-            .filter_map(|(word, bound)| Some(format!(" {word} {}", tuple(&bound.as_ref()?.shown))));
-        let edges: String = edges.collect();
+            .filter_map(|(word, bound)| Some(format!(" {word} {}", tuple(&bound.as_ref()?.shown))))
+            .collect();
         let parts = self.key.parts.iter();
         let names: Vec<_> = parts.map(|it| it.column.quoted.clone()).collect();
         (!edges.is_empty()).then(|| format!("{}{edges}", tuple(&names)))

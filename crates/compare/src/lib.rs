@@ -210,7 +210,8 @@ impl Comparer {
         let mut tasks = BTreeSet::from([Task::List, Task::Accounts]);
         for server in [&mut servers.source, &mut servers.standby] {
             let add = |row: server::Row| {
-                let (database, table) = (row.text(0), row.text(1));
+                let database = row.text(0);
+                let table = row.text(1);
                 tasks.extend(match row.bytes(2) {
                     b"" => Some(Task::Database(database)),
                     b"VIEW" => has_views.then_some(Task::View(TableName { database, table })),

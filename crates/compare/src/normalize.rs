@@ -52,7 +52,8 @@ pub(crate) fn view(query: &[u8]) -> String {
 
 fn simplify(tokens: &[String]) -> String {
     let tokens: Vec<_> = tokens.iter().map(String::as_str).collect();
-    let (mut rest, mut kept) = (tokens.as_slice(), Vec::new());
+    let mut rest = tokens.as_slice();
+    let mut kept = Vec::new();
     while let [token, following @ ..] = rest {
         if let Some(clause) = IGNORED_CLAUSES.iter().find(|it| rest.starts_with(it)) {
             rest = rest.get(clause.len() + 1..).unwrap_or_default();
@@ -77,7 +78,9 @@ pub(crate) fn table(definition: &[u8]) -> Vec<(&'static str, String)> {
         .iter()
         .position(|it| it == "(")
         .map_or(0, |it| it + 1);
-    let (mut elements, mut depth, mut rest) = (Vec::new(), 1, &tokens[start..]);
+    let mut elements = Vec::new();
+    let mut depth = 1;
+    let mut rest = &tokens[start..];
     while depth > 0 {
         let end = rest.iter().position(|token| {
             depth += i32::from(token == "(") - i32::from(token == ")");

@@ -47,9 +47,10 @@ impl Cursor {
     /// Sizes the next range by the last one, which had `bytes` and took `duration`.
     fn resize(&mut self, bytes: u64, duration: Duration, bytes_per_second: u64) {
         let target = RANGE_BYTES_MAX.min(bytes_per_second / 4);
-        let limit = match duration > RANGE_DURATION_MAX {
-            true => self.range_rows / 2,
-            false => self.range_rows * 4,
+        let limit = if duration > RANGE_DURATION_MAX {
+            self.range_rows / 2
+        } else {
+            self.range_rows * 4
         };
         let rows = self.range_rows * target / bytes.max(1);
         self.range_rows = rows.min(limit).clamp(1, RANGE_ROWS_MAX);
@@ -120,7 +121,8 @@ pub(crate) async fn compare_range(
 
 /// Reads rows that consist of a number, a row count and a sum of hashes.
 async fn read_digests(server: &mut Server, query: &str) -> Result<Digests<u64>, Error> {
-    let (mut digests, mut is_valid) = (Digests::new(), true);
+    let mut digests = Digests::new();
+    let mut is_valid = true;
     let read = server.for_each(query, |row| {
         match (
             row.text(0).parse(),
@@ -132,9 +134,10 @@ async fn read_digests(server: &mut Server, query: &str) -> Result<Digests<u64>, 
         }
     });
     read.await?;
-    match is_valid {
-        true => Ok(digests),
-        false => Err(Error::Invalid(server.side, "checksum")),
+    if is_valid {
+        Ok(digests)
+    } else {
+        Err(Error::Invalid(server.side, "checksum"))
     }
 }
 
@@ -157,8 +160,10 @@ impl Probe for Groups<'_> {
         only: Option<&BTreeSet<u64>>,
     ) -> Result<Digests<u64>, Error> {
         let Self { rows, group, .. } = self;
-        let filter = only.filter(|it| it.len() <= LISTED_IDS_MAX);
-        let filter = filter.map(|ids| and_in(group, ids)).unwrap_or_default();
+        let filter = only
+            .filter(|it| it.len() <= LISTED_IDS_MAX)
+            .map(|ids| and_in(group, ids))
+            .unwrap_or_default();
         let hash = self.layout.row_hash();
         let query = format!("SELECT {group}, COUNT(*), SUM({hash}) {rows}{filter} GROUP BY 1");
         read_digests(server, &query).await
@@ -180,7 +185,9 @@ impl Groups<'_> {
         };
         servers.wait_for_standby().await?;
         let read = servers.read(&buckets).await?;
-        let (mut kept, mut kept_rows, mut other_rows) = (BTreeSet::new(), 0, 0);
+        let mut kept = BTreeSet::new();
+        let mut kept_rows = 0;
+        let mut other_rows = 0;
         for (bucket, pair) in unequal(&read) {
             let [source, standby] = row_counts(&pair);
             if kept_rows < HASHES_MAX {
@@ -215,9 +222,10 @@ impl Groups<'_> {
 
 fn and_in(expression: &str, numbers: &BTreeSet<u64>) -> String {
     let numbers: Vec<_> = numbers.iter().map(u64::to_string).collect();
-    match numbers.is_empty() {
-        true => " AND FALSE".to_owned(),
-        false => format!(" AND {expression} IN ({})", numbers.join(",")),
+    if numbers.is_empty() {
+        " AND FALSE".to_owned()
+    } else {
+        format!(" AND {expression} IN ({})", numbers.join(","))
     }
 }
 
@@ -231,7 +239,9 @@ fn describe<'a>(
     pairs: impl Iterator<Item = &'a Pair>,
     example: Option<String>,
 ) -> String {
-    let (mut changed, mut missing, mut extra) = (0, 0, 0);
+    let mut changed = 0;
+    let mut missing = 0;
+    let mut extra = 0;
     for [source, standby] in pairs.map(row_counts) {
         changed += u64::from(source == standby);
         missing += source.saturating_sub(standby);
@@ -242,8 +252,11 @@ fn describe<'a>(
         (missing, "missing row"),
         (extra, "extra row"),
     ];
-    let kinds = kinds.into_iter().filter(|(rows, _)| *rows > 0);
-    let kinds: Vec<_> = kinds.map(|(rows, kind)| count(rows, kind)).collect();
+    let kinds: Vec<_> = kinds
+        .into_iter()
+        .filter(|(rows, _)| *rows > 0)
+        .map(|(rows, kind)| count(rows, kind))
+        .collect();
     let range = layout.describe(range);
     let range = range.map(|it| format!(" in the key range {it}"));
     let example = example.map(|it| match changed + missing + extra {

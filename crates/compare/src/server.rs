@@ -44,16 +44,12 @@ impl fmt::Display for Side {
 /// Why a step did not finish. It can be repeated on new connections.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A connection or statement failed.
     #[error("failed to query {0}: {1}")]
     Query(Side, #[source] Box<mysql_async::Error>),
-    /// A server did not answer.
     #[error("{0} did not respond in time")]
     Timeout(Side),
-    /// A server's answer has the wrong form.
     #[error("{0} returned an invalid {1}")]
     Invalid(Side, &'static str),
-    /// A server makes no progress toward the other's transactions.
     #[error("{0} has not yet committed transactions that the other server has")]
     Behind(Side),
 }

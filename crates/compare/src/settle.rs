@@ -156,8 +156,10 @@ impl Servers {
     /// a transaction before it commits it. The standby's own transactions never reach the source.
     async fn wait_for_source(&mut self) -> Result<(), Error> {
         let uuid = self.source.query_texts("SELECT @@server_uuid").await?;
-        let uuid = uuid.concat().parse();
-        let uuid = uuid.map_err(|_| Error::Invalid(Side::Source, "server_uuid"))?;
+        let uuid = uuid
+            .concat()
+            .parse()
+            .map_err(|_| Error::Invalid(Side::Source, "server_uuid"))?;
         let applied = self.standby.executed().await?;
         let committed = self.source.executed().await?;
         let received = committed

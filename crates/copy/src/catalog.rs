@@ -70,16 +70,21 @@ impl Catalog {
 
     /// The name of an object that differs, if any.
     pub(crate) fn first_difference(&self, other: &Self) -> Option<String> {
-        let (ours, theirs) = (self.definitions(), other.definitions());
+        let ours = self.definitions();
+        let theirs = other.definitions();
         let mut different = ours.symmetric_difference(&theirs);
         different.next().map(|(name, _)| (*name).to_owned())
     }
 
     fn definitions(&self) -> BTreeSet<(&str, Vec<u8>)> {
-        let databases = self.databases.iter();
-        let databases = databases.map(|it| (&*it.name, it.create.clone().into_bytes()));
-        let tables = self.tables.iter();
-        let tables = tables.map(|it| (&*it.name, without_counter(&it.create)));
+        let databases = self
+            .databases
+            .iter()
+            .map(|it| (&*it.name, it.create.clone().into_bytes()));
+        let tables = self
+            .tables
+            .iter()
+            .map(|it| (&*it.name, without_counter(&it.create)));
         let programs = self
             .programs
             .iter()
@@ -90,8 +95,8 @@ impl Catalog {
 
 /// Removes the `AUTO_INCREMENT` counter from the output of `SHOW CREATE TABLE`.
 pub(crate) fn without_counter(create: &[u8]) -> Vec<u8> {
-    let words = create.split(|byte| *byte == b' ');
-    let words: Vec<&[u8]> = words
+    let words: Vec<&[u8]> = create
+        .split(|byte| *byte == b' ')
         .filter(|it| !it.starts_with(b"AUTO_INCREMENT="))
         .collect();
     words.join(&b' ')
@@ -199,8 +204,9 @@ async fn read_members(
     for [database, table, column, printed] in source.query(&query).await?.iter().map(texts) {
         if let Some(table) = tables.get_mut(&qualified(&database, &table)) {
             let column = quote::identifier(&column);
-            let exact = read_exact_type(source, table, &column, &printed).await;
-            let exact = exact.map_err(|it| it.about(&table.name))?;
+            let exact = read_exact_type(source, table, &column, &printed)
+                .await
+                .map_err(|it| it.about(&table.name))?;
             let line = |data_type| format!("\n  {column} {data_type}");
             table.replacements.push((line(printed), line(exact)));
         }
@@ -241,7 +247,8 @@ async fn correct_default(
     column: &Column,
     shown: &str,
 ) -> Result<(), Error> {
-    let (name, column_name) = (&table.name, &column.name);
+    let name = &table.name;
+    let column_name = &column.name;
     let is_float = column.data_type == "float";
     let literal = if is_float && !shown.is_empty() {
         format!("QUOTE(CAST(DEFAULT({column_name}) AS DOUBLE))")

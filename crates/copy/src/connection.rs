@@ -30,28 +30,20 @@ pub(crate) const TARGET_SETTINGS: &str = "SET NAMES utf8mb4, character_set_resul
 /// Why a copy failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A server rejected a statement.
     #[error("{server} returned error {code}: {message}")]
     Rejected {
-        /// The source or the temporary server.
         server: &'static str,
-        /// MySQL's error number.
         code: u16,
-        /// MySQL's message.
         message: String,
     },
-    /// A connection failed or stalled.
     #[error("the connection to {0} failed: {1}")]
     Lost(&'static str, String),
-    /// DDL changed this object.
     #[error(
         "{0} was changed on the source during the copy. Run no DDL until the copy has finished"
     )]
     Changed(String),
-    /// A server's reply cannot be used.
     #[error("{0}")]
     Unexpected(String),
-    /// The failure of one object.
     #[error("failed to copy {0}: {1}")]
     Object(String, Box<Self>),
 }

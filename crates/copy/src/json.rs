@@ -69,7 +69,9 @@ impl<'a> Parser<'a> {
     }
 
     fn value(&mut self, key: &'a [u8], depth: usize) -> Option<usize> {
-        let (first, index, mut children) = (self.peek()?, self.nodes.len(), Vec::new());
+        let first = self.peek()?;
+        let index = self.nodes.len();
+        let mut children = Vec::new();
         let start = self.position;
         self.nodes.push(Node::default());
         if b"{[".contains(&first) {

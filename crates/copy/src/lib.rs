@@ -91,11 +91,13 @@ impl<'a> LogicalCopy<'a> {
 
     /// Copies the rows and sets `gtid_purged`. Returns descriptions of what is not an exact copy.
     pub async fn load(mut self) -> Result<Vec<String>, Error> {
-        let (options, target) = (self.options, &mut self.target);
+        let options = self.options;
+        let target = &mut self.target;
         let mut source = Connection::to_source(options).await?;
         let mut notes = schema::finish_views(&mut source, target, &mut self.catalog).await?;
         drop(source);
-        let (tables, gtids) = (&self.catalog.tables, self.snapshot.gtids.to_string());
+        let tables = &self.catalog.tables;
+        let gtids = self.snapshot.gtids.to_string();
         notes.extend(tables.iter().flat_map(|table| table.notes.clone()));
         // The caller discards an unfinished data directory, so it needs no crash recovery.
         target.run("ALTER INSTANCE DISABLE INNODB REDO_LOG").await?;

@@ -22,12 +22,11 @@ pub(crate) async fn read_exact_type(
 ) -> Result<String, Error> {
     // A member can contain a comma, so this is an upper limit.
     let count = printed_type.split(',').count();
-    let (keyword, numbers): (_, Vec<u64>) = match printed_type.starts_with("set") {
-        true => {
-            let bits = 0..count.min(SET_MEMBERS_MAX);
-            ("set", bits.map(|bit| 1 << bit).collect())
-        }
-        false => ("enum", (1..=count as u64).collect()),
+    let (keyword, numbers): (_, Vec<u64>) = if printed_type.starts_with("set") {
+        let bits = 0..count.min(SET_MEMBERS_MAX);
+        ("set", bits.map(|bit| 1 << bit).collect())
+    } else {
+        ("enum", (1..=count as u64).collect())
     };
     let rows: Vec<_> = numbers.iter().map(|it| format!("({it},{it})")).collect();
     let scratch = format!("{}.katazuke_members", table.database);
@@ -47,7 +46,10 @@ pub(crate) async fn read_exact_type(
     source
         .run(format!("DROP TEMPORARY TABLE {scratch}"))
         .await?;
-    let members = members.iter().flat_map(texts::<1>);
-    let members: Vec<_> = members.map(|hex| format!("X'{hex}'")).collect();
+    let members: Vec<_> = members
+        .iter()
+        .flat_map(texts::<1>)
+        .map(|hex| format!("X'{hex}'"))
+        .collect();
     Ok(format!("{keyword}({})", members.join(",")))
 }

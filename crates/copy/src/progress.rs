@@ -117,7 +117,8 @@ mod tests {
     #[test]
     fn shows_bytes_percentage_and_remaining_time() {
         let show = |percent| {
-            let (bytes, elapsed) = (3 << 20, Duration::from_mins(1));
+            let bytes = 3 << 20;
+            let elapsed = Duration::from_mins(1);
             let progress = Progress::Rows {
                 bytes,
                 percent,

@@ -122,7 +122,8 @@ impl<'a> Pipeline<'a> {
         options: &Options<'_>,
         snapshot: Snapshot,
     ) -> Result<Vec<String>, Error> {
-        let (probe, mut readers) = (snapshot.probe(), snapshot.readers);
+        let probe = snapshot.probe();
+        let mut readers = snapshot.readers;
         let mut lost = 0;
         while !self.tasks.lock().await.is_empty() {
             let running = mem::take(&mut readers).into_iter();
@@ -163,7 +164,8 @@ impl<'a> Pipeline<'a> {
             let Err(error) = self.read_table(&mut reader, &mut task).await else {
                 continue;
             };
-            let (name, code) = (&task.table.name, error.code().unwrap_or(0));
+            let name = &task.table.name;
+            let code = error.code().unwrap_or(0);
             if DDL_ERRORS.contains(&code) || matches!(error, Error::Changed(_)) {
                 return Err(Error::Changed(name.clone()));
             }
@@ -203,7 +205,9 @@ impl<'a> Pipeline<'a> {
         let skipped = table.chunk_rows().map_or(task.rows, |_| 0);
         let query = table.select(task.last_row.as_ref());
         let mut result = Peer::SOURCE.wait(reader.conn.query_iter(query)).await?;
-        let (mut count, mut pending, mut last_row) = (0, 0, None);
+        let mut count = 0;
+        let mut pending = 0;
+        let mut last_row = None;
         let mut sql = table.insert_prefix();
         while let Some(row) = Peer::SOURCE.wait(result.next()).await? {
             count += 1;
@@ -232,7 +236,8 @@ impl<'a> Pipeline<'a> {
 
     /// A loader's failure ends the whole copy, so closed channels are ignored.
     async fn send(&self, task: &mut Task<'a>, sql: Vec<u8>, rows: u64) {
-        let (table, bytes) = (task.table, sql.len() as u64);
+        let table = task.table;
+        let bytes = sql.len() as u64;
         let (done, inserted) = oneshot::channel();
         // Without a primary key, the order of insertion is the order in which rows are returned.
         if let Some(previous) = task.inserted.replace(inserted)

@@ -53,11 +53,14 @@ async fn create_program(
     databases: &[Database],
     program: &Program,
 ) -> Result<(), Error> {
-    let (name, then) = (&program.database, &program.database_collation);
+    let name = &program.database;
+    let then = &program.database_collation;
     target.run(format!("USE {name}")).await?;
     // A program keeps the collation that its database had at its creation.
-    let now = databases.iter().find(|it| it.name == *name);
-    let now = now.filter(|it| !then.is_empty() && it.collation != *then);
+    let now = databases
+        .iter()
+        .find(|it| it.name == *name)
+        .filter(|it| !then.is_empty() && it.collation != *then);
     let alter = |to: &str| format!("ALTER DATABASE {name} COLLATE {}", wire::quote::literal(to));
     if now.is_some() {
         target.run(alter(then)).await?;
@@ -136,8 +139,10 @@ pub(crate) async fn recompute_generated_columns(
                 .await
                 .map_err(|it| it.about(&table.name))?;
             // An assigned column is exempt from ON UPDATE CURRENT_TIMESTAMP.
-            let columns = table.columns.iter();
-            let columns = columns.filter(|it| ["timestamp", "datetime"].contains(&&*it.data_type));
+            let columns = table
+                .columns
+                .iter()
+                .filter(|it| ["timestamp", "datetime"].contains(&&*it.data_type));
             let list: Vec<String> = columns.map(|it| format!("{0}={0}", it.name)).collect();
             let update = format!("UPDATE {} SET {}", table.name, list.join(","));
             target

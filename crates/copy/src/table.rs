@@ -109,8 +109,9 @@ impl Table {
         let mut create = self.create.clone();
         for (printed, exact) in &self.replacements {
             let mut windows = create.windows(printed.len());
-            let start = windows.position(|it| it == printed.as_bytes());
-            let start = start.ok_or_else(|| Error::Changed(self.name.clone()))?;
+            let start = windows
+                .position(|it| it == printed.as_bytes())
+                .ok_or_else(|| Error::Changed(self.name.clone()))?;
             create.splice(start..start + printed.len(), exact.bytes());
         }
         Ok(create)
@@ -146,10 +147,12 @@ impl Table {
         };
         let mut condition = String::new();
         for (index, row) in key.iter().rev().zip(after.into_iter().cycle()) {
-            let (earlier, column) = (&self.columns[..*index], &self.columns[*index]);
+            let earlier = &self.columns[..*index];
+            let column = &self.columns[*index];
             let types = earlier.iter().filter(|it| it.encoding == Encoding::Json);
             let value = bytes(row, index + types.count()).unwrap_or_default();
-            let (name, value) = (&column.name, column.key_literal(value).unwrap_or_default());
+            let name = &column.name;
+            let value = column.key_literal(value).unwrap_or_default();
             condition = match &*condition {
                 "" => format!("{name} > {value}"),
                 rest => format!("{name} > {value} OR ({name} = {value} AND ({rest}))"),
@@ -170,7 +173,8 @@ impl Table {
 
     /// Appends a row of [`Self::select`] for a session whose character set is `binary`.
     pub(crate) fn encode(&self, row: &Row, sql: &mut Vec<u8>) -> Result<json::Fidelity, Error> {
-        let (mut index, mut fidelity) = (0, json::Fidelity::Exact);
+        let mut index = 0;
+        let mut fidelity = json::Fidelity::Exact;
         sql.push(b'(');
         for column in &self.columns {
             if index > 0 {

@@ -153,7 +153,6 @@ pub struct FormerPrimary {
 /// The volume that is being initialized.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bootstrap {
-    /// The instance.
     pub instance: Ordinal,
     /// The PVC's UID.
     pub volume: String,

@@ -161,6 +161,7 @@ fn unavailable_when_primary_volume_stalls() {
     let with = |latency: &str| format!("{WRITABLE_PRIMARY} flush={latency}");
     let serves = (Some(true), "PrimaryServes");
     assert_eq!(condition_states(&with("999ms"), "flush=9s")[1], serves);
-    let (ready, available) = ((Some(false), "NotServing"), (Some(false), "WritesWaiting"));
+    let ready = (Some(false), "NotServing");
+    let available = (Some(false), "WritesWaiting");
     assert_eq!(condition_states(&with("1s"), "")[..2], [ready, available]);
 }

@@ -308,7 +308,8 @@ fn slow_volume_is_reported_after_30_seconds_until_recovery() {
         );
         notation::parse_snapshot(&snapshot).unwrap()
     };
-    let (slow, quick) = (after("199ms"), after("2ms"));
+    let slow = after("199ms");
+    let quick = after("2ms");
     let mut waits = WaitTimers::default();
     let mut reported = Vec::new();
     for second in 0..80 {

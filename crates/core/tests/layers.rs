@@ -6,12 +6,7 @@
 use std::path::Path;
 
 /// The planner itself, its re-exports and the code that prints a plan.
-const MAY_USE_PLANNER: [&str; 4] = [
-    "src/plan",
-    "src/plan.rs",
-    "src/lib.rs",
-    "src/notation/print.rs",
-];
+const MAY_USE_PLANNER: [&str; 3] = ["src/plan", "src/lib.rs", "src/notation/print.rs"];
 
 /// The module and the items that the crate root re-exports from it.
 const PLANNER_NAMES: [&str; 3] = ["plan", "plan_classified", "Plan"];

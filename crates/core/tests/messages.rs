@@ -22,7 +22,9 @@ const DESTRUCTIVE_SUGGESTIONS: [(&str, &str); 6] = [
 
 fn scenarios() -> impl Iterator<Item = Observed> {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scenarios");
-    std::fs::read_dir(directory).unwrap().map(|entry| {
+    let topics = directory.read_dir().unwrap();
+    let files = topics.flat_map(|topic| topic.unwrap().path().read_dir().unwrap());
+    files.map(|entry| {
         let text = std::fs::read_to_string(entry.unwrap().path()).unwrap();
         let (input, _) = text.split_once("\n---\n").unwrap();
         notation::parse_snapshot(input).unwrap()

@@ -1,5 +1,6 @@
-//! Each file in tests/scenarios has a cluster snapshot above `---`, and the expected situation and
-//! plan below it. `KATAZUKE_UPDATE_SCENARIOS=1` regenerates the expectations; review the diff
+//! Each file in the topic folders of tests/scenarios has a cluster snapshot above `---`, and the
+//! expected situation and plan below it.
+//! `KATAZUKE_UPDATE_SCENARIOS=1` regenerates the expectations; review the diff
 //! before committing.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "tests panic on failure")]
@@ -17,10 +18,13 @@ const SEPARATOR: &str = "\n---\n";
 
 fn scenario_files() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scenarios");
-    let mut files: Vec<PathBuf> = std::fs::read_dir(&folder)
-        .unwrap()
-        .map(|entry| entry.unwrap().path())
-        .collect();
+    let list = |folder: PathBuf| {
+        folder
+            .read_dir()
+            .unwrap()
+            .map(|entry| entry.unwrap().path())
+    };
+    let mut files: Vec<PathBuf> = list(folder).flat_map(list).collect();
     files.sort();
     files
 }
@@ -49,7 +53,7 @@ fn scenarios_match_expected_situation_and_plan() {
     let mut mismatches = String::new();
     for file in files {
         let text = std::fs::read_to_string(&file).unwrap();
-        let name = file.file_name().unwrap().to_string_lossy().into_owned();
+        let name = file.display();
         assert!(
             text.starts_with("# "),
             "{name} must start with a comment that describes the scenario"
@@ -80,8 +84,8 @@ fn scenarios_round_trip_through_notation() {
         let (given, _) = text.split_once(SEPARATOR).unwrap();
         let observed = notation::parse_snapshot(given).unwrap();
         let printed = notation::format_snapshot(&observed);
-        let reparsed = notation::parse_snapshot(&printed);
-        let reparsed = reparsed.unwrap_or_else(|error| panic!("{error}\n{printed}"));
+        let reparsed =
+            notation::parse_snapshot(&printed).unwrap_or_else(|error| panic!("{error}\n{printed}"));
         assert_eq!(reparsed, observed, "{}:\n{printed}", file.display());
     }
 }
@@ -117,8 +121,10 @@ fn advance(observed: &mut Observed, milliseconds: u64) {
     for instance in observed.instances.values_mut() {
         match &mut instance.agent {
             Seen::Present(agent) => {
-                let silences = agent.source_silent_milliseconds.iter_mut();
-                let silences = silences.chain([&mut agent.unresponsive_milliseconds]);
+                let silences = agent
+                    .source_silent_milliseconds
+                    .iter_mut()
+                    .chain([&mut agent.unresponsive_milliseconds]);
                 timers.extend(silences.filter(|it| **it >= UNRESPONSIVE_THRESHOLD_MILLISECONDS));
                 timers.push(&mut agent.unchanged_milliseconds);
             }

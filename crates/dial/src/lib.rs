@@ -2,9 +2,11 @@
 //! to the Pod IP and verifies the instance's DNS name. The agent authorizes requests by client
 //! certificate. Retries are up to the caller.
 //!
-//! A [`Dialer`] provides the transport, so that tests can use in-memory agents.
+//! A [`Dialer`] provides the transport, so that tests can use in-memory agents. [`http1`] is the
+//! client for all other requests between Katazuke's processes.
 
-mod plain;
+mod backoff;
+pub mod http1;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -28,7 +30,7 @@ use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-pub use plain::{PlainRequestError, get_plain};
+pub use backoff::Backoff;
 
 /// Covers the TCP, TLS and HTTP/2 handshakes. A Pod on a failed node does not respond at all.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -38,41 +40,26 @@ pub const BODY_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// A failure to connect to or call an agent.
 #[derive(Debug, thiserror::Error)]
 pub enum DialError {
-    /// A certificate, key or server name is invalid.
     #[error("failed to configure TLS: {0}")]
     TlsConfig(String),
-    /// The connection attempt timed out.
     #[error("connection to {0} timed out after {n} ms", n = CONNECT_TIMEOUT.as_millis())]
     Timeout(SocketAddr),
-    /// The TCP or TLS handshake failed.
     #[error("failed to connect to {address}: {n}", n = describe_connect_error(source))]
     Connect {
-        /// The agent's address.
         address: SocketAddr,
-        /// The underlying error.
         source: std::io::Error,
     },
-    /// The HTTP exchange failed.
     #[error("request to the agent failed: {0}")]
     Http(#[from] hyper::Error),
-    /// The response status was not 200.
     #[error("the agent returned {status}: {text}")]
-    Status {
-        /// HTTP status.
-        status: StatusCode,
-        /// The response body.
-        text: String,
-    },
-    /// The watch stream is not established, so the request was not sent.
+    Status { status: StatusCode, text: String },
     #[error("not connected to the agent")]
     NotConnected,
     /// The watch stream ended during a command, which the agent may have executed.
     #[error("the connection to the agent was lost before it replied")]
     Disconnected,
-    /// The watch stream delivered no data for this long.
     #[error("the agent's watch stream timed out after {n} ms", n = .0.as_millis())]
     StreamTimeout(Duration),
-    /// The body is too large or does not match the wire format.
     #[error("invalid response from the agent: {0}")]
     InvalidResponse(String),
 }

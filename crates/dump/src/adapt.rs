@@ -135,9 +135,10 @@ impl<'a, R: BufRead> Adapter<'a, R> {
     fn object_name(&self, sql: &Sql<'_>, start: usize) -> Result<(ObjectName, usize), Omission> {
         let start = sql.skip(start, "IF|NOT|EXISTS");
         let name = |index| self.target.stored_name(&sql.value(index));
-        let (database, last) = match sql.is(start + 1, ".") {
-            true => (name(start), start + 2),
-            false => (self.current_database(), start),
+        let (database, last) = if sql.is(start + 1, ".") {
+            (name(start), start + 2)
+        } else {
+            (self.current_database(), start)
         };
         skip_system_database(&database)?;
         Ok(((database, name(last)), last + 1))
@@ -165,9 +166,10 @@ impl<'a, R: BufRead> Adapter<'a, R> {
             (2..sql.len()).find(|index| sql.is(index - 2, "sql_mode") && sql.is(index - 1, "="))
         {
             let text = sql.value(value).to_ascii_uppercase();
-            self.reader.backslash = match text.contains("NO_BACKSLASH_ESCAPES") {
-                true => Backslash::Literal,
-                false => Backslash::Escapes,
+            self.reader.backslash = if text.contains("NO_BACKSLASH_ESCAPES") {
+                Backslash::Literal
+            } else {
+                Backslash::Escapes
             };
             // A default of MySQL 5.7 that later versions reject.
             let (removed, kept): (Vec<_>, Vec<_>) = text
@@ -374,9 +376,10 @@ impl<'a, R: BufRead> Adapter<'a, R> {
 }
 
 fn skip_system_database(database: &str) -> Result<(), Omission> {
-    match SYSTEM_DATABASES.contains(&database) {
-        true => Err(SYSTEM_DATA),
-        false => Ok(()),
+    if SYSTEM_DATABASES.contains(&database) {
+        Err(SYSTEM_DATA)
+    } else {
+        Ok(())
     }
 }
 

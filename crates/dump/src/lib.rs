@@ -28,7 +28,6 @@ use script::{COMPLETION_MARKER, Script};
 pub enum Account {
     /// The application account, with its database selected.
     Application,
-    /// The administrator account.
     Administrator,
 }
 

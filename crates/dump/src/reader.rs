@@ -46,7 +46,9 @@ impl<R: BufRead> StatementReader<R> {
     }
 
     pub(crate) fn next_statement(&mut self) -> io::Result<Option<Statement>> {
-        let (mut text, mut line, mut context) = (Vec::new(), 0, Context::Code);
+        let mut text = Vec::new();
+        let mut line = 0;
+        let mut context = Context::Code;
         loop {
             if self.position == self.buffer.len() {
                 if !self.read_line(STATEMENT_BYTES_MAX - text.len())? {

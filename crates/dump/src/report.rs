@@ -30,9 +30,10 @@ impl Report {
     }
 
     pub(crate) fn add_obstacle(&mut self, line: usize, message: &str) {
-        let message = match self.obstacles.len() < OBSTACLES_MAX {
-            true => printable(message),
-            false => format!("Only the first {OBSTACLES_MAX} obstacles are listed."),
+        let message = if self.obstacles.len() < OBSTACLES_MAX {
+            printable(message)
+        } else {
+            format!("Only the first {OBSTACLES_MAX} obstacles are listed.")
         };
         self.obstacles.entry(message).or_insert(line);
     }

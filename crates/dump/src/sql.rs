@@ -39,9 +39,10 @@ pub(crate) fn quote_identifier(name: &str) -> String {
 /// Splits a `CREATE` statement that was written under `sql_mode` into words, quoted texts and
 /// single characters, without comments.
 pub fn tokenize<'a>(statement: &'a [u8], sql_mode: &str) -> Vec<&'a [u8]> {
-    let backslash = match sql_mode.contains("NO_BACKSLASH_ESCAPES") {
-        true => Backslash::Literal,
-        false => Backslash::Escapes,
+    let backslash = if sql_mode.contains("NO_BACKSLASH_ESCAPES") {
+        Backslash::Literal
+    } else {
+        Backslash::Escapes
     };
     let sql = Sql::parse(statement, backslash);
     (0..sql.len()).map(|index| sql.token(index)).collect()
@@ -135,7 +136,8 @@ impl<'a> Sql<'a> {
     }
 
     pub(crate) fn render(&self) -> Vec<u8> {
-        let (mut rendered, mut offset) = (Vec::new(), 0);
+        let mut rendered = Vec::new();
+        let mut offset = 0;
         for (index, replacement) in &self.replacements {
             let token = &self.tokens[*index];
             rendered.extend_from_slice(&self.text[offset..token.start]);

@@ -21,7 +21,9 @@ impl TableDefinition {
         if !sql.is(open, "(") {
             return None;
         }
-        let (mut elements, mut start, mut depth) = (Vec::new(), open, 0);
+        let mut elements = Vec::new();
+        let mut start = open;
+        let mut depth = 0;
         for index in open + 1..sql.len() {
             if depth == 0 && sql.is(index, ",|)") {
                 elements.push(start..index);

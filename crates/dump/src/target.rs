@@ -107,9 +107,10 @@ impl Target {
 
     /// Returns a database or table name as the server stores it.
     pub(crate) fn stored_name(&self, name: &str) -> String {
-        match self.has_lower_case_names {
-            true => name.to_lowercase(),
-            false => name.to_owned(),
+        if self.has_lower_case_names {
+            name.to_lowercase()
+        } else {
+            name.to_owned()
         }
     }
 }

@@ -322,12 +322,16 @@ async fn load_writer_target(
     let cluster = &snapshot.run.spec.run.cluster;
     let name = names::app_secret(cluster);
     let secrets: Api<Secret> = namespaced_api(context, &snapshot.run);
-    let secret = secrets.get(&name).await;
-    let secret = secret.map_err(ApiError::wrap("read", "Secret", &name))?;
+    let secret = secrets
+        .get(&name)
+        .await
+        .map_err(ApiError::wrap("read", "Secret", &name))?;
     // A user-provided application Secret may have no CA certificate, or a different one.
     let ca_secret_name = names::game_day_secret(cluster);
-    let ca_secret = secrets.get_opt(&ca_secret_name).await;
-    let ca_secret = ca_secret.map_err(ApiError::wrap("read", "Secret", &ca_secret_name))?;
+    let ca_secret = secrets
+        .get_opt(&ca_secret_name)
+        .await
+        .map_err(ApiError::wrap("read", "Secret", &ca_secret_name))?;
     let key = |key: &'static str| match secret_value(&secret, key) {
         missing if missing.is_empty() => Err(ActionError::Account {
             secret: name.clone(),
@@ -335,8 +339,11 @@ async fn load_writer_target(
         }),
         text => Ok(text),
     };
-    let instances = snapshot.observed.cluster.as_ref();
-    let instances = instances.map_or(0, |cluster| cluster.instances.len());
+    let instances = snapshot
+        .observed
+        .cluster
+        .as_ref()
+        .map_or(0, |cluster| cluster.instances.len());
     Ok(WriterTarget {
         namespace: snapshot.run.namespace().unwrap_or_default(),
         cluster: cluster.clone(),
@@ -385,8 +392,10 @@ async fn evict_pod(
         "deleteOptions": {"preconditions": {"uid": uid}},
     });
     let params = post_params();
-    let evicted = pods.create_subresource("eviction", instance, &params, &eviction);
-    let evicted = evicted.await.map(|_: Status| ());
+    let evicted = pods
+        .create_subresource("eviction", instance, &params, &eviction)
+        .await
+        .map(|_: Status| ());
     match evicted.map_err(ApiError::wrap("evict", "Pod", instance)) {
         Err(error) if error.is_too_many_requests() => Ok(vec![GameDayEvent::new(
             EventReason::FaultRefused,

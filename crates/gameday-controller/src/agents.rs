@@ -27,7 +27,6 @@ pub(crate) enum AgentRequestError {
     NoCertificate,
     #[error("the Pod has no IP address")]
     NoPodIp,
-    /// The request may still have been executed.
     #[error("the request timed out after {} s", .0.as_secs())]
     Timeout(Duration),
     #[error(transparent)]
@@ -53,7 +52,8 @@ impl AgentFaultClient {
     ) -> Result<Self, DialError> {
         let endpoint = |pod: &Pod| {
             let ip: IpAddr = pod.status.as_ref()?.pod_ip.as_ref()?.parse().ok()?;
-            let (name, namespace) = (pod.name_any(), pod.namespace()?);
+            let name = pod.name_any();
+            let namespace = pod.namespace()?;
             let server = format!("{name}.{cluster}.{namespace}.svc");
             Some((name, (SocketAddr::new(ip, AGENT_PORT), server)))
         };
@@ -113,9 +113,10 @@ impl AgentFaultClient {
 
 fn client_tls_config(secret: &Secret) -> Result<Arc<ClientConfig>, DialError> {
     // A user's CA in `ca.crt` identifies only mysqld.
-    let ca_key = match secret_value(secret, TLS_CLUSTER_CA).is_empty() {
-        true => TLS_CA,
-        false => TLS_CLUSTER_CA,
+    let ca_key = if secret_value(secret, TLS_CLUSTER_CA).is_empty() {
+        TLS_CA
+    } else {
+        TLS_CLUSTER_CA
     };
     let [ca, certificate, key] =
         [ca_key, TLS_CERT, TLS_KEY].map(|data_key| secret_value(secret, data_key));

@@ -27,7 +27,6 @@ const ACTION_REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 pub struct Clock(Arc<dyn Fn() -> Timestamp + Send + Sync>);
 
 impl Clock {
-    /// The system clock.
     pub fn system() -> Self {
         Self::from_fn(Timestamp::now)
     }
@@ -137,7 +136,8 @@ impl ActiveDrills {
         status: &GameDayRunStatus,
         observed: Option<&[ConcurrentRun]>,
     ) -> bool {
-        let (uid, mut entries) = (run.uid().unwrap_or_default(), self.lock());
+        let uid = run.uid().unwrap_or_default();
+        let mut entries = self.lock();
         match status.phase {
             RunPhase::Injecting | RunPhase::Recovering | RunPhase::Undoing => {}
             RunPhase::Unseen
@@ -235,7 +235,8 @@ mod tests {
 
     #[test]
     fn throttles_only_repeated_actions() {
-        let (throttle, now) = (ActionThrottle::default(), Instant::now());
+        let throttle = ActionThrottle::default();
+        let now = Instant::now();
         throttle.record_action("run", Action::VerifyWrites, now);
         let later = now + Duration::from_millis(400);
         let wait = Some(Duration::from_millis(600));
@@ -263,7 +264,8 @@ mod tests {
             phase,
             ..GameDayRunStatus::default()
         };
-        let (waiting, starting) = (status(RunPhase::Waiting), status(RunPhase::Steadying));
+        let waiting = status(RunPhase::Waiting);
+        let starting = status(RunPhase::Steadying);
         let slots = RunConcurrencyLimiter::default();
         for run in 0..MAX_CONCURRENT_RUNS {
             let admitted = slots.try_admit(&format!("run-{run}"), &waiting, starting.clone());

@@ -80,7 +80,6 @@ impl ApiError {
 pub(crate) enum ObserveError {
     #[error(transparent)]
     Api(#[from] ApiError),
-    /// The game day client certificate is invalid.
     #[error("invalid certificate in Secret {secret}: {source}")]
     Certificate { secret: String, source: DialError },
 }
@@ -95,13 +94,10 @@ pub(crate) enum ActionError {
         instance: String,
         source: AgentRequestError,
     },
-    /// Another replica may have become the leader.
     #[error(transparent)]
     NotLeading(#[from] NotLeader),
-    /// The application Secret is incomplete.
     #[error("missing key {key} in Secret {secret}, which test writes require")]
     Account { secret: String, key: &'static str },
-    /// A GameDay action was planned for a GameDayRun, or vice versa.
     #[error("internal error: action {0} was planned for the wrong resource kind")]
     WrongResourceKind(&'static str),
 }

@@ -105,14 +105,12 @@ impl EventReason {
 /// An Event to publish.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GameDayEvent {
-    /// The Event's reason.
     pub reason: EventReason,
     /// The human-readable message.
     pub note: String,
 }
 
 impl GameDayEvent {
-    /// Creates an event.
     pub fn new(reason: EventReason, note: impl Into<String>) -> Self {
         Self {
             reason,

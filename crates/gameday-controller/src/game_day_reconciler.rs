@@ -79,22 +79,31 @@ async fn observe_game_day(
     context: &Context,
     day: &GameDay,
 ) -> Result<Option<(GameDay, ObservedGameDay)>, ObserveError> {
-    let (name, namespace) = (day.name_any(), day.namespace().unwrap_or_default());
+    let name = day.name_any();
+    let namespace = day.namespace().unwrap_or_default();
     let days: Api<GameDay> = Api::namespaced(context.client.clone(), &namespace);
-    let live = days.get_opt(&name).await;
-    let live = live.map_err(ApiError::wrap("read", "GameDay", &name))?;
+    let live = days
+        .get_opt(&name)
+        .await
+        .map_err(ApiError::wrap("read", "GameDay", &name))?;
     let Some(day) = live.filter(|day| day.metadata.deletion_timestamp.is_none()) else {
         return Ok(None);
     };
     let runs: Api<GameDayRun> = Api::namespaced(context.client.clone(), &namespace);
-    let runs = runs.list(&ListParams::default()).await;
-    let runs = runs.map_err(ApiError::wrap("list", "GameDayRuns of", &name))?;
-    let owned = runs.items.into_iter();
-    let owned = owned.filter(|run| run.spec.game_day.as_ref() == Some(&name));
-    let owned: Vec<RunSummary> = owned.map(|run| summarize_run(&run)).collect();
-    let refusal = match day.spec.suspend {
-        true => None,
-        false => dry_run_safety_checks(context, &day).await?,
+    let runs = runs
+        .list(&ListParams::default())
+        .await
+        .map_err(ApiError::wrap("list", "GameDayRuns of", &name))?;
+    let owned: Vec<RunSummary> = runs
+        .items
+        .into_iter()
+        .filter(|run| run.spec.game_day.as_ref() == Some(&name))
+        .map(|run| summarize_run(&run))
+        .collect();
+    let refusal = if day.spec.suspend {
+        None
+    } else {
+        dry_run_safety_checks(context, &day).await?
     };
     let created = day.creation_timestamp();
     let observed = ObservedGameDay {

@@ -63,11 +63,11 @@ pub(crate) async fn observe_run(
         pods,
     } = api_snapshot;
     let name = &run.spec.run.cluster;
-    let agents = AgentFaultClient::new(context.dialer.clone(), name, secret.as_ref(), &pods);
-    let agents = agents.map_err(|source| ObserveError::Certificate {
-        secret: names::game_day_secret(name),
-        source,
-    })?;
+    let agents = AgentFaultClient::new(context.dialer.clone(), name, secret.as_ref(), &pods)
+        .map_err(|source| ObserveError::Certificate {
+            secret: names::game_day_secret(name),
+            source,
+        })?;
     let permissions = GameDayPermissions {
         globally_enabled: !is_disabled,
         in_namespace: rbac.namespace_opt_in(is_labeled),
@@ -176,10 +176,13 @@ impl<'c> RunObserver<'c> {
     }
 
     async fn read_api_snapshot(&self, rbac: &mut RbacCheck) -> Result<ApiSnapshot, ApiError> {
-        let (client, namespace) = (&self.context.client, &self.namespace);
+        let client = &self.context.client;
+        let namespace = &self.namespace;
         let maps: Api<ConfigMap> = Api::namespaced(client.clone(), &self.context.namespace);
-        let switch = maps.get_opt(KILL_SWITCH_CONFIG_MAP).await;
-        let switch = switch.map_err(ApiError::wrap("read", "ConfigMap", KILL_SWITCH_CONFIG_MAP))?;
+        let switch = maps
+            .get_opt(KILL_SWITCH_CONFIG_MAP)
+            .await
+            .map_err(ApiError::wrap("read", "ConfigMap", KILL_SWITCH_CONFIG_MAP))?;
         let is_disabled = switch.is_some_and(|switch| {
             let off = switch.data.as_ref().and_then(|data| data.get("off"));
             off.is_none_or(|off| off != "false")
@@ -188,29 +191,34 @@ impl<'c> RunObserver<'c> {
 
         let namespaces: Api<Namespace> = Api::all(client.clone());
         let found = namespaces.get_opt(namespace).await;
-        let found = rbac.default_if_forbidden(found.map_err(ApiError::wrap(
-            "read",
-            "Namespace",
-            namespace,
-        )))?;
-        let found = found.map(|found| found.metadata).unwrap_or_default();
+        let found = rbac
+            .default_if_forbidden(found.map_err(ApiError::wrap("read", "Namespace", namespace)))?
+            .map(|found| found.metadata)
+            .unwrap_or_default();
         let label = found
             .labels
             .and_then(|mut labels| labels.remove(labels::GAME_DAYS));
 
         let clusters: Api<MySQLCluster> = Api::namespaced(client.clone(), namespace);
-        let cluster = clusters.get_opt(&self.cluster).await;
-        let cluster = cluster.map_err(ApiError::wrap("read", "MySQLCluster", &self.cluster));
+        let cluster = clusters
+            .get_opt(&self.cluster)
+            .await
+            .map_err(ApiError::wrap("read", "MySQLCluster", &self.cluster));
 
         let secrets: Api<Secret> = Api::namespaced(client.clone(), namespace);
         let name = names::game_day_secret(&self.cluster);
-        let secret = secrets.get_opt(&name).await;
-        let secret = secret.map_err(ApiError::wrap("read", "Secret", &name));
+        let secret = secrets
+            .get_opt(&name)
+            .await
+            .map_err(ApiError::wrap("read", "Secret", &name));
 
         let pods: Api<Pod> = Api::namespaced(client.clone(), namespace);
         let selector = ListParams::default().labels(&labels::pod_selector_string(&self.cluster));
-        let pods = pods.list(&selector).await.map(|pods| pods.items);
-        let pods = pods.map_err(ApiError::wrap("list", "Pods of", &self.cluster));
+        let pods = pods
+            .list(&selector)
+            .await
+            .map(|pods| pods.items)
+            .map_err(ApiError::wrap("list", "Pods of", &self.cluster));
         Ok(ApiSnapshot {
             is_disabled,
             is_namespace_terminating: found.deletion_timestamp.is_some(),
@@ -246,16 +254,18 @@ impl<'c> RunObserver<'c> {
                 vec![AgentFaultStatus::Unreachable; instances.len()]
             }
         };
-        let instances = instances.into_iter().zip(statuses);
-        let instances = instances.map(|(name, agent)| ObservedInstance {
-            pod: pods
-                .iter()
-                .find(|pod| pod.name_any() == name)
-                .map(to_observed_pod),
-            name,
-            agent,
-        });
-        let mut instances: Vec<ObservedInstance> = instances.collect();
+        let mut instances: Vec<ObservedInstance> = instances
+            .into_iter()
+            .zip(statuses)
+            .map(|(name, agent)| ObservedInstance {
+                pod: pods
+                    .iter()
+                    .find(|pod| pod.name_any() == name)
+                    .map(to_observed_pod),
+                name,
+                agent,
+            })
+            .collect();
         let scaling_down = instances.split_off(desired_count);
         Ok(ObservedCluster {
             is_account_changed: self.is_account_changed().await?,
@@ -269,8 +279,10 @@ impl<'c> RunObserver<'c> {
             return Ok(None);
         }
         let runs: Api<GameDayRun> = Api::namespaced(self.context.client.clone(), &self.namespace);
-        let runs = runs.list(&ListParams::default()).await;
-        let runs = runs.map_err(ApiError::wrap("list", "GameDayRuns for", &self.cluster))?;
+        let runs = runs
+            .list(&ListParams::default())
+            .await
+            .map_err(ApiError::wrap("list", "GameDayRuns for", &self.cluster))?;
         let order = (self.created, self.name.clone());
         let others = runs.items.into_iter().filter(|run| {
             run.spec.run.cluster == self.cluster && run.uid().as_ref() != Some(&self.uid)
@@ -340,8 +352,9 @@ fn has_precedence(run: &GameDayRun, other: &(Option<Timestamp>, String)) -> bool
 
 /// Returns 0 without the game day Secret, which the operator issues only with game days enabled.
 fn blast_class_max(cluster: Option<&MySQLCluster>, secret: Option<&Secret>) -> u8 {
-    let allowed = cluster.and_then(|cluster| cluster.spec.game_days);
-    let allowed = allowed.filter(|_| secret.is_some());
+    let allowed = cluster
+        .and_then(|cluster| cluster.spec.game_days)
+        .filter(|_| secret.is_some());
     allowed.map_or(0, |allowed| {
         u8::try_from(allowed.blast_class_max).unwrap_or_default()
     })

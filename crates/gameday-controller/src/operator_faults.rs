@@ -27,9 +27,12 @@ const MAX_LEASE_AGE: SignedDuration = SignedDuration::from_secs(30);
 /// Whether the operator's Lease, in the controller's namespace, is held and recently renewed.
 async fn has_active_leader(context: &Context) -> Result<bool, ApiError> {
     let leases: Api<Lease> = Api::namespaced(context.client.clone(), &context.namespace);
-    let lease = leases.get_opt(OPERATOR_SERVICE_ACCOUNT).await;
-    let lease = lease.map_err(ApiError::wrap("read", "Lease", OPERATOR_SERVICE_ACCOUNT))?;
-    let lease = lease.and_then(|lease| lease.spec).unwrap_or_default();
+    let lease = leases
+        .get_opt(OPERATOR_SERVICE_ACCOUNT)
+        .await
+        .map_err(ApiError::wrap("read", "Lease", OPERATOR_SERVICE_ACCOUNT))?
+        .and_then(|lease| lease.spec)
+        .unwrap_or_default();
     let is_held = lease
         .holder_identity
         .is_some_and(|holder| !holder.is_empty());
@@ -49,8 +52,11 @@ pub(crate) struct OperatorFaultState {
 impl OperatorFaultState {
     pub(crate) async fn read(context: &Context) -> Result<Self, ApiError> {
         let maps: Api<ConfigMap> = Api::namespaced(context.client.clone(), &context.namespace);
-        let map = maps.get_opt(CONFIG_MAP).await;
-        let map = map.map_err(ApiError::wrap("read", "ConfigMap", CONFIG_MAP))?;
+        let map = maps.get_opt(CONFIG_MAP).await.map_err(ApiError::wrap(
+            "read",
+            "ConfigMap",
+            CONFIG_MAP,
+        ))?;
         Ok(Self {
             data: map.and_then(|map| map.data).unwrap_or_default(),
             has_leader: has_active_leader(context).await?,
@@ -79,8 +85,10 @@ impl OperatorFaultState {
 
     /// Whether the current fault request belongs to the run with this UID.
     pub(crate) fn is_requested_by(&self, run: &str) -> bool {
-        let request = self.data.get(REQUEST_KEY);
-        let request = request.and_then(|request| serde_json::from_str(request).ok());
+        let request = self
+            .data
+            .get(REQUEST_KEY)
+            .and_then(|request| serde_json::from_str(request).ok());
         request.is_some_and(|request: FaultInjection<OperatorFault>| {
             fault_belongs_to_run(run, &request.id)
         })

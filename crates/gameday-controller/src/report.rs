@@ -54,8 +54,12 @@ pub(crate) fn run_status_events(
 }
 
 fn drill_started_message(drill: &DrillRecord, known: usize) -> String {
-    let targets = drill.faults.iter().skip(known);
-    let targets: Vec<&str> = targets.map(|fault| fault.instance.as_str()).collect();
+    let targets: Vec<&str> = drill
+        .faults
+        .iter()
+        .skip(known)
+        .map(|fault| fault.instance.as_str())
+        .collect();
     format!(
         "Drill {} is injecting fault {} into {}.",
         drill.name,
@@ -75,9 +79,10 @@ pub(crate) fn game_day_status_events(
             .iter()
             .filter(|condition| condition.type_ == "Ready");
         let ready = ready.find(|ready| ready.status == "False")?;
-        match ready.reason == scheduler::WOULD_BE_REFUSED {
-            true => Some(EventReason::WouldBeRefused),
-            false => Some(EventReason::ScheduleUnreadable),
+        if ready.reason == scheduler::WOULD_BE_REFUSED {
+            Some(EventReason::WouldBeRefused)
+        } else {
+            Some(EventReason::ScheduleUnreadable)
         }
     };
     let mut events = Vec::new();
@@ -207,12 +212,15 @@ mod tests {
             with("Steadying", drill_json(&["shop-1", "shop-2"], Some("Pass"))),
             finished,
         ];
-        let events = statuses.windows(2).flat_map(|pair| {
-            let (before, after) = (parse_status(&pair[0]), parse_status(&pair[1]));
-            assert_eq!(run_status_events(&after, &after), []);
-            run_status_events(&before, &after)
-        });
-        let events = events.map(|it| format!("{:?}: {}", it.reason, it.note));
+        let events = statuses
+            .windows(2)
+            .flat_map(|pair| {
+                let before = parse_status(&pair[0]);
+                let after = parse_status(&pair[1]);
+                assert_eq!(run_status_events(&after, &after), []);
+                run_status_events(&before, &after)
+            })
+            .map(|it| format!("{:?}: {}", it.reason, it.note));
         assert_eq!(
             events.collect::<Vec<_>>(),
             [

@@ -267,7 +267,9 @@ where
         }
         Err(error) => error,
     };
-    let (kind, name, namespace) = (K::kind(&()), object.name_any(), object.namespace());
+    let kind = K::kind(&());
+    let name = object.name_any();
+    let namespace = object.namespace();
     count_error(&context, ["watch", "ObjectUnreadable"]);
     tracing::error!(%kind, namespace, name, %error, "failed to deserialize an object");
     let note = format!(

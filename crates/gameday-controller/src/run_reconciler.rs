@@ -26,9 +26,11 @@ pub(crate) async fn reconcile(run: Arc<GameDayRun>, context: Arc<Context>) -> Re
     let runs: Api<GameDayRun> = Api::namespaced(context.client.clone(), &namespace);
     // Bypass the cache: a stale status could repeat a fault.
     let name = run.name_any();
-    let live = runs.get_opt(&name).await;
-    let live = live.map_err(ApiError::wrap("read", "GameDayRun", &name));
-    let live = live.map_err(|error| ReconcileError::Observe(error.into()))?;
+    let live = runs
+        .get_opt(&name)
+        .await
+        .map_err(ApiError::wrap("read", "GameDayRun", &name))
+        .map_err(|error| ReconcileError::Observe(error.into()))?;
     // A recreated run with the same name is reconciled when its watch event arrives.
     let Some(run) = live.filter(|live| live.uid() == run.uid()) else {
         context.remove_run_state(&run.uid().unwrap_or_default());
@@ -66,12 +68,11 @@ pub(crate) async fn reconcile(run: Arc<GameDayRun>, context: Arc<Context>) -> Re
         }
         PlanStep::Execute(Action::UpdateRunStatus(next)) => {
             let next = context.run_slots.try_admit(&uid, &status, *next);
-            match next == status {
-                true => Ok(controller::Action::requeue(MAX_REQUEUE_INTERVAL)),
-                false => {
-                    execute_and_report(&context, &snapshot, Action::UpdateRunStatus(Box::new(next)))
-                        .await
-                }
+            if next == status {
+                Ok(controller::Action::requeue(MAX_REQUEUE_INTERVAL))
+            } else {
+                execute_and_report(&context, &snapshot, Action::UpdateRunStatus(Box::new(next)))
+                    .await
             }
         }
         PlanStep::Execute(action) => execute_and_report(&context, &snapshot, action).await,
@@ -91,8 +92,8 @@ async fn execute_and_report(
         return Ok(controller::Action::requeue(wait));
     }
     if let Action::UpdateRunStatus(status) = &action {
-        let (active_drills, observed) =
-            (&context.active_drills, &snapshot.observed.concurrent_runs);
+        let active_drills = &context.active_drills;
+        let observed = &snapshot.observed.concurrent_runs;
         if !active_drills.try_record(&snapshot.run, status, Some(observed)) {
             return Ok(controller::Action::requeue(Duration::ZERO));
         }
@@ -106,8 +107,11 @@ async fn execute_and_report(
         ));
     }
     context.throttle.record_action(uid, action, Instant::now());
-    let cluster = snapshot.observed.cluster.as_ref();
-    let cluster = cluster.map(|cluster| cluster.uid.as_str());
+    let cluster = snapshot
+        .observed
+        .cluster
+        .as_ref()
+        .map(|cluster| cluster.uid.as_str());
     report::publish_run_events(context, &snapshot.run, cluster, events).await;
     Ok(controller::Action::requeue(Duration::ZERO))
 }

@@ -26,7 +26,6 @@ pub enum Action {
     CreateRun {
         /// The run's name. It is deterministic, so a retry creates no duplicate.
         name: String,
-        /// The run's spec.
         spec: Box<GameDayRunSpec>,
     },
     /// Delete a finished run and its report.
@@ -48,7 +47,6 @@ pub enum Action {
     StartWriter,
     /// Stop the test writer and compare acknowledged writes with the stored rows.
     VerifyWrites,
-    /// Delete a Pod.
     DeletePod {
         /// The Pod's name.
         instance: String,
@@ -74,7 +72,6 @@ pub enum Action {
         /// The target instance.
         instance: String,
     },
-    /// Request a fault in the operator.
     RequestOperatorFault(FaultInjection<OperatorFault>),
     /// Withdraw the operator fault request, which ends the fault.
     WithdrawOperatorFault,

@@ -204,11 +204,9 @@ fn scenario_options(scenario: Scenario) -> Vec<(String, FaultScope)> {
 pub fn render_markdown() -> String {
     let mut page = SCENARIOS_HEADER.to_owned();
     for scenario in SCENARIOS {
-        let (fault, requirements, cleanup) = (
-            describe_fault(scenario),
-            describe_requirements(scenario),
-            describe_cleanup(scenario),
-        );
+        let fault = describe_fault(scenario);
+        let requirements = describe_requirements(scenario);
+        let cleanup = describe_cleanup(scenario);
         let _ = writeln!(
             page,
             "| `{scenario}` | {fault} | {requirements} | {cleanup} |"

@@ -25,13 +25,11 @@ pub struct ParsedRunTemplate {
 /// A validated drill.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Drill {
-    /// The drill's name.
     pub name: String,
     /// The scenario from the catalogue.
     pub scenario: Scenario,
     /// The targets of the fault.
     pub scope: FaultScope,
-    /// The injection method.
     pub method: InjectionMethod,
     /// The hypothesis, with defaults applied.
     pub expected: DrillExpectations,
@@ -292,8 +290,9 @@ fn parse_injection_method(drill: &api::Drill) -> Result<InjectionMethod, String>
 
 fn parse_fill_percent(drill: &api::Drill) -> Result<u8, String> {
     let percent = drill.fill_percent.unwrap_or(100);
-    let parsed = u8::try_from(percent).ok();
-    let parsed = parsed.filter(|percent| (1..=100).contains(percent));
+    let parsed = u8::try_from(percent)
+        .ok()
+        .filter(|percent| (1..=100).contains(percent));
     parsed.ok_or_else(|| {
         format!(
             "Drill {} has fillPercent {percent}. Use 1 to 100.",

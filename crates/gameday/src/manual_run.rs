@@ -18,8 +18,12 @@ pub fn manual_run_spec(
         run.drills.retain(|candidate| candidate.name == drill);
     }
     if run.drills.is_empty() {
-        let available = game_day.run.drills.iter().map(|drill| drill.name.as_str());
-        let available: Vec<&str> = available.collect();
+        let available: Vec<&str> = game_day
+            .run
+            .drills
+            .iter()
+            .map(|drill| drill.name.as_str())
+            .collect();
         return Err(format!(
             "GameDay {name} has no drill named {} (available: {})",
             drill.unwrap_or_default(),

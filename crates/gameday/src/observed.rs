@@ -10,7 +10,6 @@ use wire::FaultStatus;
 pub struct Observed {
     /// The current time.
     pub now: Timestamp,
-    /// The run.
     pub run: ObservedRun,
     /// The opt-ins that the run requires.
     pub permissions: GameDayPermissions,
@@ -44,13 +43,11 @@ pub struct ConcurrentRun {
 /// A GameDayRun.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ObservedRun {
-    /// The run's namespace.
     pub namespace: String,
     /// The run's UID, which prefixes its fault IDs.
     pub uid: String,
     /// The creation timestamp, or `None` for a dry run.
     pub created: Option<Timestamp>,
-    /// The run's spec.
     pub spec: GameDayRunSpec,
     /// The stored status.
     pub status: GameDayRunStatus,
@@ -65,7 +62,6 @@ pub struct ObservedRun {
 pub struct GameDayPermissions {
     /// The kill switch is not set.
     pub globally_enabled: bool,
-    /// The namespace's opt-in.
     pub in_namespace: NamespaceOptIn,
     /// The highest blast class the cluster allows. It is 0 if the cluster or the operator has game
     /// days disabled.
@@ -77,7 +73,6 @@ pub struct GameDayPermissions {
 pub enum NamespaceOptIn {
     /// The label and RBAC permissions are present.
     Allowed,
-    /// The label is missing.
     MissingLabel,
     /// RBAC permissions are missing, and possibly the label too.
     MissingRbac,
@@ -86,7 +81,6 @@ pub enum NamespaceOptIn {
 /// A MySQLCluster, as described by its spec and status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObservedCluster {
-    /// The cluster's UID.
     pub uid: String,
     /// `metadata.generation`.
     pub generation: i64,
@@ -142,7 +136,6 @@ pub struct ObservedInstance {
 /// A Pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObservedPod {
-    /// The Pod's UID.
     pub uid: String,
     /// The Pod has a deletion timestamp.
     pub is_deleted: bool,

@@ -37,8 +37,11 @@ pub(crate) fn check_permitted(observed: &Observed) -> Result<PermittedRun<'_>, S
     if let Some(end) = run_deadline(run)
         && observed.now >= end
     {
-        let last_status = run.status.why.as_ref();
-        let last_status = last_status.map(|reason| format!(" Last status: {reason}"));
+        let last_status = run
+            .status
+            .why
+            .as_ref()
+            .map(|reason| format!(" Last status: {reason}"));
         return Err(format!(
             "The run's window ended at {end}.{}",
             last_status.unwrap_or_default()
@@ -148,7 +151,8 @@ pub(crate) fn run_deadline(run: &ObservedRun) -> Option<Timestamp> {
 
 /// Describes any user change to the cluster that a run must not interfere with.
 pub(crate) fn maintenance_reason(observed: &Observed) -> Option<String> {
-    let (name, cluster) = (&observed.run.spec.run.cluster, observed.cluster.as_ref()?);
+    let name = &observed.run.spec.run.cluster;
+    let cluster = observed.cluster.as_ref()?;
     match cluster.mode {
         ClusterMode::Running => {}
         ClusterMode::Paused => {

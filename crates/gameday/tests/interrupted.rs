@@ -23,7 +23,8 @@ fn abort_at_any_time_reverts_faults() {
         |world| world.is_account_changed = true,
     ];
     for drills in [FREEZE, FAIL] {
-        let (mut undone, mut running) = (0, ClusterModel::with_drills(drills));
+        let mut undone = 0;
+        let mut running = ClusterModel::with_drills(drills);
         for second in 0..200 {
             for end in ends {
                 let mut world = running.clone();
@@ -101,7 +102,8 @@ fn reverts_fault_on_scaled_down_instance() {
 #[test]
 fn controller_crash_at_any_step_leaves_no_fault() {
     for (drills, most) in [(KILL, 1), (FREEZE, 1), (FAIL, 2)] {
-        let (mut aborted, mut steps) = (0, 0);
+        let mut aborted = 0;
+        let mut steps = 0;
         for (crash_step, is_done) in (0..).flat_map(|step| [(step, false), (step, true)]) {
             let mut world = ClusterModel::with_drills(drills);
             if !run_until_crash(&mut world, crash_step, is_done) {
@@ -130,7 +132,8 @@ fn controller_crash_at_any_step_leaves_no_fault() {
 
 /// Runs until just before or after the given step. Returns false if the run has fewer steps.
 fn run_until_crash(world: &mut ClusterModel, crash_step: usize, is_done: bool) -> bool {
-    let (mut step, mut last) = (0, None);
+    let mut step = 0;
+    let mut last = None;
     loop {
         match gameday::plan(&world.observe()) {
             gameday::PlanStep::Execute(action) if last.as_ref() == Some(&action) => {

@@ -111,10 +111,12 @@ impl Intervals {
     }
 
     pub(crate) fn intersect(&self, other: &Self) -> Self {
-        let (mut left, mut right) = (self.0.iter().peekable(), other.0.iter().peekable());
+        let mut left = self.0.iter().peekable();
+        let mut right = other.0.iter().peekable();
         let mut common = Vec::new();
         while let (Some(a), Some(b)) = (left.peek(), right.peek()) {
-            let (first, last) = (a.first.max(b.first), a.last.min(b.last));
+            let first = a.first.max(b.first);
+            let last = a.last.min(b.last);
             if first <= last {
                 common.push(Interval { first, last });
             }

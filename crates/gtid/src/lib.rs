@@ -15,6 +15,8 @@
 //! # Ok::<(), gtid::ParseError>(())
 //! ```
 
+#![warn(missing_docs)]
+
 mod error;
 mod intervals;
 mod parse;

@@ -35,7 +35,8 @@ pub(crate) async fn run(
     out: &mut (dyn AsyncWrite + Unpin),
     args: &AdoptArgs,
 ) -> Result<ExitStatus, PluginError> {
-    let (name, target) = (&args.cluster, invocation.object_ref(&args.cluster));
+    let name = &args.cluster;
+    let target = invocation.object_ref(&args.cluster);
     let cluster = backend.get_cluster(target).await?;
     let pvcs = backend.list_pvcs(target).await?;
     let uid = select_uid(&cluster, &pvcs, args.uid.as_deref())?;
@@ -45,11 +46,12 @@ pub(crate) async fn run(
         backend.patch_cluster(target, &patch).await?;
     }
     let is_stopped = cluster.spec.paused || cluster.spec.offline;
-    let message = match is_stopped {
-        true => format!(
+    let message = if is_stopped {
+        format!(
             "{name} adopts the volumes of cluster {uid} once spec.paused and spec.offline are false."
-        ),
-        false => format!("{name} is adopting the volumes of cluster {uid}."),
+        )
+    } else {
+        format!("{name} is adopting the volumes of cluster {uid}.")
     };
     print_progress(invocation, backend, out, &message).await?;
     if args.no_wait || is_stopped {
@@ -94,8 +96,9 @@ fn select_uid(
     }
     by_uid.retain(|uid, _| requested.is_none_or(|requested| requested == *uid));
     if by_uid.len() > 1 {
-        let groups = by_uid.iter();
-        let groups = groups.map(|(uid, pvcs)| format!("{uid} ({})", pvcs.join(", ")));
+        let groups = by_uid
+            .iter()
+            .map(|(uid, pvcs)| format!("{uid} ({})", pvcs.join(", ")));
         return Err(PluginError::refused(format!(
             "the PVCs of {name} belong to several earlier clusters; select one with --uid: {}",
             groups.collect::<Vec<_>>().join("; ")

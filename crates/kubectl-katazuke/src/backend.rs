@@ -39,7 +39,6 @@ pub struct ContainerRef<'a> {
     pub namespace: &'a str,
     /// The Pod's name.
     pub pod: &'a str,
-    /// The container's name.
     pub name: &'a str,
 }
 
@@ -81,15 +80,11 @@ pub struct LogOptions {
 pub enum ResourceKind {
     /// MySQLClusters.
     Cluster,
-    /// Pods.
     Pod,
     /// PVCs.
     Pvc,
-    /// Services.
     Service,
-    /// ConfigMaps.
     ConfigMap,
-    /// Pod disruption budgets.
     PodDisruptionBudget,
     /// The operator's Deployment.
     Deployment,
@@ -151,7 +146,6 @@ pub trait Backend {
         patch: &Value,
     ) -> impl Future<Output = Result<(), PluginError>>;
 
-    /// Returns the holder of a Lease.
     fn lease_holder(
         &self,
         lease: NamespacedName<'_>,

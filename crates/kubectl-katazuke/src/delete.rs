@@ -86,17 +86,19 @@ pub(crate) async fn run(
         None => Vec::new(),
     };
     let preview = preview_deletion(&resource, &rbac_objects, &backend.list_pvcs(target).await?);
-    match invocation.is_json() {
-        true => print_json(out, &preview).await?,
-        false => print_text(out, &format_preview(&preview)).await?,
+    if invocation.is_json() {
+        print_json(out, &preview).await?;
+    } else {
+        print_text(out, &format_preview(&preview)).await?;
     }
     if preview.volumes.iter().any(|volume| !volume.retained) {
         let warning = format!(
             "Warning: deleting {cluster} permanently deletes the data on every PVC that is not retained."
         );
-        match invocation.is_json() {
-            true => backend.warn(&warning),
-            false => print_text(out, &format!("{warning}\n")).await?,
+        if invocation.is_json() {
+            backend.warn(&warning);
+        } else {
+            print_text(out, &format!("{warning}\n")).await?;
         }
     }
     let namespace = &invocation.namespace;
@@ -122,7 +124,8 @@ pub(crate) async fn run(
 impl DeletionPreview {
     /// Explains why the cluster cannot be deleted now, and how to unblock it.
     fn blocked_reason(&self) -> Option<String> {
-        let (cluster, namespace) = (&self.cluster, &self.namespace);
+        let cluster = &self.cluster;
+        let namespace = &self.namespace;
         if self.protected {
             return Some(format!(
                 "{cluster} is protected. To disable deletion protection, run: kubectl \
@@ -181,7 +184,8 @@ fn preview_deletion(
 
 fn kind_and_name(object: &Value) -> String {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let (kind, name) = (text(&object["kind"]), text(&object["metadata"]["name"]));
+    let kind = text(&object["kind"]);
+    let name = text(&object["metadata"]["name"]);
     format!("{kind} {name}")
 }
 

@@ -33,7 +33,6 @@ impl PluginError {
         }
     }
 
-    /// Returns the exit status for this error.
     pub fn exit_status(&self) -> ExitStatus {
         self.exit
     }

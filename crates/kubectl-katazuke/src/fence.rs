@@ -93,9 +93,10 @@ fn format_confirmation(resource: &MySQLCluster, instance: &str, namespace: &str)
     let cluster = resource.name_any();
     let status = resource.status.as_ref();
     let is_primary = status.and_then(|status| status.primary.as_deref()) == Some(instance);
-    let prefix = match resource.spec.paused {
-        true => format!("Fencing requested, deferred until {cluster} is resumed"),
-        false => "Fencing requested".to_owned(),
+    let prefix = if resource.spec.paused {
+        format!("Fencing requested, deferred until {cluster} is resumed")
+    } else {
+        "Fencing requested".to_owned()
     };
     let switchover_note = if is_primary {
         " after a switchover"

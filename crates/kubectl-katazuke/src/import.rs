@@ -44,9 +44,10 @@ pub(crate) async fn run(
     })?;
     let container = mysqld_container(invocation, &primary);
     let client = PodClient { backend, container };
-    let existing_tables = match yes {
-        true => ExistingTables::Replace,
-        false => ExistingTables::Keep,
+    let existing_tables = if *yes {
+        ExistingTables::Replace
+    } else {
+        ExistingTables::Keep
     };
     let failed = |error| {
         PluginError::failed(format!(
@@ -96,9 +97,10 @@ fn open_dump(path: &str) -> io::Result<Box<dyn BufRead>> {
         ));
     }
     let mut file = BufReader::new(File::open(path)?);
-    Ok(match file.fill_buf()?.starts_with(&GZIP_MAGIC) {
-        true => Box::new(BufReader::new(MultiGzDecoder::new(file))),
-        false => Box::new(file),
+    Ok(if file.fill_buf()?.starts_with(&GZIP_MAGIC) {
+        Box::new(BufReader::new(MultiGzDecoder::new(file)))
+    } else {
+        Box::new(file)
     })
 }
 

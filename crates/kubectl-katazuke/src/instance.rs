@@ -20,9 +20,10 @@ pub(crate) fn find_instance<'a>(
             .iter()
             .map(|candidate| candidate.name.as_str())
             .collect();
-        let names = match names.is_empty() {
-            true => "none yet".to_owned(),
-            false => names.join(", "),
+        let names = if names.is_empty() {
+            "none yet".to_owned()
+        } else {
+            names.join(", ")
         };
         PluginError::not_found(format!(
             "{} has no instance {instance}; available: {names}",

@@ -95,7 +95,8 @@ fn check(resource: &MySQLCluster, args: &PromoteArgs) -> Result<Option<Promotion
     let Some(source) = &resource.spec.source else {
         return Err(format!("{name} is not a standby: it has no spec.source"));
     };
-    let (host, why) = (&source.host, status_message(resource));
+    let host = &source.host;
+    let why = status_message(resource);
     let force = "To promote without the source, at the risk of data loss, add --force.";
     let obstacle = condition_obstacle(resource);
     match phase(resource) {
@@ -138,14 +139,15 @@ fn check(resource: &MySQLCluster, args: &PromoteArgs) -> Result<Option<Promotion
 /// An obstacle that making the source read-only would not remove.
 fn condition_obstacle(resource: &MySQLCluster) -> Option<String> {
     let is_writable = phase(resource) == Some(SourcePhase::Following);
-    let pending = condition_message(resource, "SourceMatches", "Unknown").filter(|_| is_writable);
-    let pending = pending.map(|progress| {
-        format!(
-            "The source can still commit transactions, and the comparison with it has not \
+    let pending = condition_message(resource, "SourceMatches", "Unknown")
+        .filter(|_| is_writable)
+        .map(|progress| {
+            format!(
+                "The source can still commit transactions, and the comparison with it has not \
              finished. {progress} To shorten the downtime, wait for the condition SourceMatches \
              before you make the source read-only."
-        )
-    });
+            )
+        });
     lasting_obstacle(resource).or(pending)
 }
 

@@ -61,7 +61,6 @@ impl<'a> LineTokens<'a> {
         self.tokens.contains(&token)
     }
 
-    /// Returns the value of a `key=value` token.
     pub(crate) fn value(&self, key: &str) -> Option<&'a str> {
         let mut tokens = self.tokens.iter();
         tokens.find_map(|token| token.strip_prefix(key)?.strip_prefix('='))

@@ -34,9 +34,10 @@ pub(crate) async fn run(
         let response = explain::query_operator(backend, target, operator_namespace).await;
         print_text(out, &format_status(&resource, &response, invocation.color)).await?;
     }
-    Ok(match check && !is_ready(&resource) {
-        true => ExitStatus::NotReady,
-        false => ExitStatus::Success,
+    Ok(if check && !is_ready(&resource) {
+        ExitStatus::NotReady
+    } else {
+        ExitStatus::Success
     })
 }
 
@@ -60,10 +61,8 @@ fn format_status(
     response: &Result<ExplainResponse, PluginError>,
     color: ColorMode,
 ) -> String {
-    let (name, namespace) = (
-        resource.name_any(),
-        resource.namespace().unwrap_or_default(),
-    );
+    let name = resource.name_any();
+    let namespace = resource.namespace().unwrap_or_default();
     let Some(status) = &resource.status else {
         return format!(
             "{name} in {namespace} has no status yet. Check that the operator is running: \
@@ -101,7 +100,9 @@ fn format_status(
             0 => ", less than 10 s behind".to_owned(),
             _ => format!(", at least {seconds} s behind"),
         });
-        let (host, phase, lag) = (&spec.host, source.phase, lag.unwrap_or_default());
+        let host = &spec.host;
+        let phase = source.phase;
+        let lag = lag.unwrap_or_default();
         line("source", &format!("{host}:{}: {phase}{lag}", spec.port));
     }
     line("backup", &backup::format_summary(resource));
@@ -143,23 +144,26 @@ fn format_warnings(warnings: &[ClusterWarning]) -> String {
 
 /// Lists retained PVCs, which cost money and appear nowhere else in the output.
 fn format_retained_pvcs(volumes: &[RetainedVolume]) -> String {
-    let lines = volumes.iter().map(|volume| {
-        let RetainedVolume {
-            name,
-            reason,
-            since: _,
-            delete_after,
-        } = volume;
-        let until = delete_after.as_ref().map_or_else(
-            || "until you delete it".to_owned(),
-            |at| format!("until {}", at.0),
-        );
-        format!("PVC {name} is retained {until}: {reason}\n")
-    });
-    let lines: String = lines.collect();
-    match lines.is_empty() {
-        true => lines,
-        false => format!("\n{lines}"),
+    let lines: Vec<String> = volumes
+        .iter()
+        .map(|volume| {
+            let RetainedVolume {
+                name,
+                reason,
+                since: _,
+                delete_after,
+            } = volume;
+            let until = delete_after.as_ref().map_or_else(
+                || "until you delete it".to_owned(),
+                |at| format!("until {}", at.0),
+            );
+            format!("PVC {name} is retained {until}: {reason}\n")
+        })
+        .collect();
+    if lines.is_empty() {
+        String::new()
+    } else {
+        format!("\n{}", lines.concat())
     }
 }
 
@@ -263,9 +267,10 @@ fn format_instance_messages(statuses: &[InstanceStatus]) -> String {
     let lines = statuses.iter().filter_map(|instance| {
         let message = instance.message.as_ref()?;
         let name = &instance.name;
-        Some(match message.starts_with(&format!("{name} ")) {
-            true => format!("\n{message}\n"),
-            false => format!("\n{name}: {message}\n"),
+        Some(if message.starts_with(&format!("{name} ")) {
+            format!("\n{message}\n")
+        } else {
+            format!("\n{name}: {message}\n")
         })
     });
     lines.collect()
@@ -274,9 +279,10 @@ fn format_instance_messages(statuses: &[InstanceStatus]) -> String {
 /// Lists the conditions whose status differs from that of a healthy cluster.
 fn format_abnormal_conditions(conditions: &[Condition]) -> String {
     let abnormal = conditions.iter().filter(|condition| {
-        let desired = match api::has_negative_polarity(&condition.type_) {
-            true => "False",
-            false => "True",
+        let desired = if api::has_negative_polarity(&condition.type_) {
+            "False"
+        } else {
+            "True"
         };
         condition.status != desired
     });
@@ -297,8 +303,9 @@ fn format_abnormal_conditions(conditions: &[Condition]) -> String {
             )
         })
         .collect();
-    match lines.is_empty() {
-        true => String::new(),
-        false => format!("\n{}", lines.concat()),
+    if lines.is_empty() {
+        String::new()
+    } else {
+        format!("\n{}", lines.concat())
     }
 }

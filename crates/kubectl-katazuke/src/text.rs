@@ -54,9 +54,10 @@ pub(crate) fn role_name(role: Role) -> &'static str {
 
 /// Summarizes the HA record.
 pub(crate) fn format_ha_record(epoch: u64, version: u64, k: u32, ackers: &[String]) -> String {
-    let replicas = match ackers.is_empty() {
-        true => "none".to_owned(),
-        false => ackers.join(", "),
+    let replicas = if ackers.is_empty() {
+        "none".to_owned()
+    } else {
+        ackers.join(", ")
     };
     format!(
         "epoch {epoch}, version {version}; required acknowledgements: {k}; semi-sync replicas: \

@@ -131,12 +131,13 @@ fn format_entries(color: ColorMode, entries: &[TimelineEntry]) -> String {
     // Color whole lines: escape codes inside a cell would count towards its width.
     let mut rendered = lines.lines();
     let header = rendered.next().unwrap_or_default().to_owned();
-    let rest = rendered
-        .zip(entries)
-        .map(|(line, entry)| match entry.warning {
-            true => color.colorize(line, Severity::Warning),
-            false => line.to_owned(),
-        });
+    let rest = rendered.zip(entries).map(|(line, entry)| {
+        if entry.warning {
+            color.colorize(line, Severity::Warning)
+        } else {
+            line.to_owned()
+        }
+    });
     let all: Vec<String> = std::iter::once(header).chain(rest).collect();
     format!("{}\n", all.join("\n"))
 }

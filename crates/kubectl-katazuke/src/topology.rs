@@ -98,9 +98,10 @@ pub(crate) async fn run(
         Ok(response) => topology_from_snapshot(&resource, &response),
         Err(reason) => topology_from_status(&resource, &reason.to_string()),
     };
-    match invocation.is_json() {
-        true => print_json(out, &topology).await?,
-        false => print_text(out, &format_topology(&topology)).await?,
+    if invocation.is_json() {
+        print_json(out, &topology).await?;
+    } else {
+        print_text(out, &format_topology(&topology)).await?;
     }
     Ok(ExitStatus::Success)
 }
@@ -153,7 +154,7 @@ fn topology_from_snapshot(
 }
 
 fn format_instance_state(tokens: &LineTokens<'_>) -> String {
-    let states = tokens
+    let mut states: Vec<String> = tokens
         .iter()
         .filter(|token| {
             let key = token.split_once('=').map_or(*token, |(key, _)| key);
@@ -163,8 +164,8 @@ fn format_instance_state(tokens: &LineTokens<'_>) -> String {
             // Only the source's transactions are written.
             "writes" if tokens.value("source").is_some() => "standby".to_owned(),
             other => other.to_owned(),
-        });
-    let mut states: Vec<String> = states.collect();
+        })
+        .collect();
     let open = ["writes", "reads", "opening"]
         .iter()
         .any(|token| tokens.contains(token));
@@ -311,9 +312,10 @@ fn append_replicas<'a>(
         .collect();
     for (number, node) in replicas.iter().enumerate() {
         let is_last = number + 1 == replicas.len();
-        let (branch, deeper) = match is_last {
-            true => ("└─ ", "   "),
-            false => ("├─ ", "│  "),
+        let (branch, deeper) = if is_last {
+            ("└─ ", "   ")
+        } else {
+            ("├─ ", "│  ")
         };
         lines.push((format!("{indent}{branch}"), node));
         append_replicas(nodes, node, &format!("{indent}{deeper}"), lines);

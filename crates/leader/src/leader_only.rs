@@ -116,9 +116,10 @@ where
         }
         let written = is_write.then(|| WriteTarget::from_path(path)).flatten();
         let observer = self.layer.observer.clone();
-        let limit = match is_list(request.uri()) {
-            true => LIST_TIMEOUT,
-            false => REQUEST_TIMEOUT,
+        let limit = if is_list(request.uri()) {
+            LIST_TIMEOUT
+        } else {
+            REQUEST_TIMEOUT
         };
         let response = self.inner.call(request);
         Box::pin(async move {

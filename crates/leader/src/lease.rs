@@ -239,7 +239,8 @@ impl LeaderElector {
             Some(lease) => Some(lease),
             None => with_timeout(self.api.get_opt(&self.name)).await?,
         };
-        let (params, requested_at) = (PostParams::default(), Instant::now());
+        let params = PostParams::default();
+        let requested_at = Instant::now();
         let Some(mut lease) = current else {
             let lease = Lease {
                 metadata: ObjectMeta {
@@ -334,8 +335,9 @@ mod tests {
     #[test]
     fn term_expires_before_standby_can_take_over() {
         let requested_at = Instant::now();
-        let earlier = requested_at.checked_sub(Duration::from_secs(5));
-        let earlier = earlier.expect("the machine has been up for 5 s");
+        let earlier = requested_at
+            .checked_sub(Duration::from_secs(5))
+            .expect("the machine has been up for 5 s");
         let term = LeaderTerm {
             started_at: earlier,
             ..LeaderTerm::inactive()

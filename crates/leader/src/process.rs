@@ -26,21 +26,15 @@ pub const WATCH_TIMEOUT_SECONDS: u32 = 25;
 /// A fatal startup error.
 #[derive(Debug, thiserror::Error)]
 pub enum ProcessError {
-    /// Neither a kubeconfig nor an in-cluster configuration could be loaded.
     #[error("failed to load the Kubernetes client configuration: {0}")]
     Configure(String),
-    /// The Kubernetes client could not be created.
     #[error("failed to create the Kubernetes client: {0}")]
     Client(#[source] kube::Error),
-    /// A thread or its runtime could not be started.
     #[error("failed to start a thread: {0}")]
     Thread(#[source] std::io::Error),
-    /// The listen address could not be bound.
     #[error("failed to listen on {address}: {source}")]
     Listen {
-        /// The listen address.
         address: SocketAddr,
-        /// The underlying error.
         source: std::io::Error,
     },
 }
@@ -100,8 +94,9 @@ pub async fn serve(
     router: Router,
     server_name: &'static str,
 ) -> Result<impl Future<Output = ()>, ProcessError> {
-    let listeners = bind(address).await;
-    let listeners = listeners.map_err(|source| ProcessError::Listen { address, source })?;
+    let listeners = bind(address)
+        .await
+        .map_err(|source| ProcessError::Listen { address, source })?;
     let servers = listeners.into_iter().map(move |listener| {
         let router = router.clone();
         async move {

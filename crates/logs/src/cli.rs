@@ -5,14 +5,13 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use axum::http::{Method, Request, header};
-use http_body_util::Full;
-use hyper::body::Bytes;
+use axum::http::{Method, Response};
+use dial::http1;
 use tokio::net::{TcpStream, UnixStream};
 use wire::layout;
 
 use crate::filter::LogFilter;
-use crate::http_client::{HttpClientError, TextResponse, print_response, send_request};
+use crate::response::print_response;
 use crate::server::{DEFAULT_LOCAL_ADDRESS, LOG_LEVEL_PATH, OverrideRequest};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -58,13 +57,14 @@ pub fn run_log_level(args: &LogLevelArgs) -> ExitCode {
     print_response(request_with_timeout(args))
 }
 
-async fn request_with_timeout(args: &LogLevelArgs) -> Result<TextResponse, String> {
+async fn request_with_timeout(args: &LogLevelArgs) -> Result<Response<String>, String> {
     let LogLevelArgs {
         socket, address, ..
     } = args;
-    let endpoint = match socket.exists() {
-        true => socket.display().to_string(),
-        false => address.to_string(),
+    let endpoint = if socket.exists() {
+        socket.display().to_string()
+    } else {
+        address.to_string()
     };
     let seconds = REQUEST_TIMEOUT.as_secs();
     tokio::time::timeout(REQUEST_TIMEOUT, request_log_level(args))
@@ -73,7 +73,7 @@ async fn request_with_timeout(args: &LogLevelArgs) -> Result<TextResponse, Strin
         .map_err(|error| format!("request to {endpoint} failed: {error}"))
 }
 
-async fn request_log_level(args: &LogLevelArgs) -> Result<TextResponse, HttpClientError> {
+async fn request_log_level(args: &LogLevelArgs) -> Result<Response<String>, http1::RequestError> {
     let LogLevelArgs {
         filter,
         seconds,
@@ -92,16 +92,12 @@ async fn request_log_level(args: &LogLevelArgs) -> Result<TextResponse, HttpClie
         None if *reset => (Method::DELETE, String::new()),
         None => (Method::GET, String::new()),
     };
-    let request = Request::builder()
-        .method(method)
-        .uri(LOG_LEVEL_PATH)
-        .header(header::HOST, "localhost")
-        .header(header::CONTENT_TYPE, "application/json")
-        .body(Full::new(Bytes::from(body)))?;
     if socket.exists() {
-        send_request(UnixStream::connect(socket).await?, request).await
+        let stream = UnixStream::connect(socket).await?;
+        http1::send(stream, method, "localhost", LOG_LEVEL_PATH, body).await
     } else {
-        send_request(TcpStream::connect(address).await?, request).await
+        let stream = TcpStream::connect(address).await?;
+        http1::send(stream, method, "localhost", LOG_LEVEL_PATH, body).await
     }
 }
 
@@ -159,18 +155,18 @@ mod tests {
             failed = serving => panic!("{failed:?}"),
             answers = requests => answers,
         };
-        let (status, put_response) = put_response.unwrap();
-        assert_eq!(status, StatusCode::OK);
+        let (head, put_response) = put_response.unwrap().into_parts();
+        assert_eq!(head.status, StatusCode::OK);
         assert!(
             put_response.starts_with("debug, for another 1 min"),
             "{put_response}"
         );
-        let (_, get_response) = get_response.unwrap();
+        let get_response = get_response.unwrap().into_body();
         assert!(
             get_response.starts_with("debug, for another 1 min"),
             "{get_response}"
         );
-        assert_eq!(reset.unwrap().1, "info\n");
+        assert_eq!(reset.unwrap().body(), "info\n");
         let mode = std::fs::metadata(&socket).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
     }
@@ -183,7 +179,7 @@ mod tests {
         tokio::spawn(async move { axum::serve(listener, router(level)).await });
         let no_socket = PathBuf::from("/nowhere");
         let get_response = request_with_timeout(&test_args(None, no_socket, address)).await;
-        assert_eq!(get_response.unwrap(), (StatusCode::OK, "info\n".to_owned()));
+        assert_eq!(http1::text(get_response.unwrap()).unwrap(), "info\n");
         for (body, expected) in [
             (
                 r#"{"filter":"loud","seconds":9}"#,
@@ -191,15 +187,17 @@ mod tests {
             ),
             (r#"{"filter":"debug","seconds":0}"#, "at least 1 second"),
         ] {
-            let request = Request::put(LOG_LEVEL_PATH)
-                .header(header::HOST, "localhost")
-                .header(header::CONTENT_TYPE, "application/json")
-                .body(Full::new(Bytes::from(body)))
-                .unwrap();
             let stream = TcpStream::connect(address).await.unwrap();
-            let (status, text) = send_request(stream, request).await.unwrap();
-            assert_eq!(status, StatusCode::BAD_REQUEST);
-            assert!(text.contains(expected), "{text}");
+            let request = http1::send(
+                stream,
+                Method::PUT,
+                "localhost",
+                LOG_LEVEL_PATH,
+                body.into(),
+            );
+            let response = request.await.unwrap();
+            assert_eq!(response.status(), StatusCode::BAD_REQUEST);
+            assert!(response.body().contains(expected), "{response:?}");
         }
     }
 

@@ -19,24 +19,15 @@ pub struct LogFilter(String);
 /// An invalid log filter.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FilterError {
-    /// The filter has no directives.
     #[error("the filter is empty: use a value such as `debug` or `info,operator=debug`")]
     Empty,
-    /// A directive is malformed.
     #[error(
         "invalid directive `{directive}`: use `level` or `target=level`, where level is off, \
          error, warn, info, debug or trace"
     )]
-    InvalidDirective {
-        /// The malformed directive.
-        directive: String,
-    },
-    /// The filter is too long.
+    InvalidDirective { directive: String },
     #[error("the filter is {bytes} bytes long; the limit is {MAX_FILTER_BYTES}")]
-    TooLong {
-        /// Length of the filter.
-        bytes: usize,
-    },
+    TooLong { bytes: usize },
 }
 
 impl LogFilter {

@@ -37,12 +37,8 @@ struct FilterOverride {
 /// A failure to change the log filter.
 #[derive(Debug, thiserror::Error)]
 pub enum LogLevelError {
-    /// The duration is out of range.
     #[error("the duration must be at least 1 second and at most 24 hours, got {seconds} s")]
-    InvalidDuration {
-        /// The requested duration.
-        seconds: u64,
-    },
+    InvalidDuration { seconds: u64 },
     /// The subscriber could not be reloaded, for example because another one is installed.
     #[error("failed to change the log filter: {0}")]
     Reload(#[from] reload::Error),
@@ -127,7 +123,8 @@ impl fmt::Display for LogLevelHandle {
             None => write!(f, "{startup_filter}"),
             Some(FilterOverride { filter, until }) => {
                 let left = until.saturating_duration_since(Instant::now()).as_secs();
-                let (minutes, seconds) = (left / 60, left % 60);
+                let minutes = left / 60;
+                let seconds = left % 60;
                 write!(
                     f,
                     "{filter}, for another {minutes} min {seconds} s; then {startup_filter}"

@@ -3,9 +3,9 @@
 
 mod cli;
 mod filter;
-mod http_client;
 mod json;
 mod level;
+mod response;
 mod server;
 
 use std::io::{self, IsTerminal};
@@ -18,8 +18,8 @@ use tracing_subscriber::{EnvFilter, Registry, fmt, reload};
 
 pub use cli::{LogLevelArgs, run_log_level};
 pub use filter::{FilterError, LogFilter};
-pub use http_client::{HttpClientError, TextResponse, print_response, send_request};
 pub use level::{LogLevelError, LogLevelHandle};
+pub use response::print_response;
 pub use server::{DEFAULT_LOCAL_ADDRESS, router, serve_on_socket};
 
 /// The log output format.
@@ -53,8 +53,8 @@ pub fn init(options: &LogOptions) -> LogLevelHandle {
     let mut options = options.clone();
     let environment = std::env::var(FILTER_ENV_VAR).ok();
     let env_filter = environment
-        .filter(|env_filter| options.log_level.is_none() && !env_filter.trim().is_empty());
-    let env_filter = env_filter.map(|env_filter| env_filter.parse::<LogFilter>());
+        .filter(|env_filter| options.log_level.is_none() && !env_filter.trim().is_empty())
+        .map(|env_filter| env_filter.parse::<LogFilter>());
     let parse_error = match env_filter {
         None => None,
         Some(Ok(filter)) => {

@@ -44,7 +44,8 @@ pub fn config_map(cluster: &ValidatedCluster) -> ConfigMap {
     let labels = labels::common_labels(cluster, Component::Configuration);
     let mut data = BTreeMap::from([(layout::MY_CNF_FILE.to_owned(), my_cnf(cluster))]);
     if cluster.backup.is_some() {
-        let (service, namespace) = (names::archiver(&cluster.name), &cluster.namespace);
+        let service = names::archiver(&cluster.name);
+        let namespace = &cluster.namespace;
         let address = format!("{service}.{namespace}.svc:{}", layout::PROBE_PORT);
         data.insert(ARCHIVER_FILE.to_owned(), address);
     }
@@ -63,7 +64,7 @@ pub fn my_cnf(cluster: &ValidatedCluster) -> String {
     let user_options: Vec<String> = cluster
         .config
         .keys()
-        .map(|key| api::option_name(key))
+        .map(|key| mycnf::option_name(key))
         .collect();
     let mut file = format!(
         "# Made by Katazuke for MySQLCluster {}/{}. Change spec.config there, not this file.\n\
@@ -73,7 +74,7 @@ pub fn my_cnf(cluster: &ValidatedCluster) -> String {
         cluster.namespace, cluster.name
     );
     for (name, value, comment) in DEFAULTS {
-        if !user_options.contains(&api::option_name(name)) {
+        if !user_options.contains(&mycnf::option_name(name)) {
             file.extend(["# ", comment, "\n", name, " = ", value, "\n"]);
         }
     }
@@ -88,13 +89,10 @@ pub fn my_cnf(cluster: &ValidatedCluster) -> String {
 
 /// Recovers `spec.config` from a generated my.cnf.
 pub fn parse_user_config(my_cnf: &str) -> BTreeMap<String, String> {
-    let lines = my_cnf
-        .lines()
-        .skip_while(|line| *line != USER_CONFIG_MARKER)
-        .skip(1);
+    let marker = format!("\n{USER_CONFIG_MARKER}\n");
+    let (_, user_config) = my_cnf.split_once(&marker).unwrap_or_default();
     let mut settings = BTreeMap::<String, String>::new();
-    for (key, value) in lines.filter_map(|line| line.split_once(" = ")) {
-        let value = unquote_value(value);
+    for (key, value) in mycnf::options(user_config) {
         settings
             .entry(key.to_owned())
             .and_modify(|values| values.extend(["\n", &value]))
@@ -103,32 +101,13 @@ pub fn parse_user_config(my_cnf: &str) -> BTreeMap<String, String> {
     settings
 }
 
-/// Quotes a value if needed. In an option file, `#` starts a comment and surrounding whitespace is
-/// trimmed.
+/// Leaves simple values unquoted, as the released files have them.
 fn quote_value(value: &str) -> String {
     let plain = |b: u8| b.is_ascii_alphanumeric() || b"_-+.,:;=/@%*".contains(&b);
     if value.bytes().all(plain) {
         return value.to_owned();
     }
-    format!("\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\""))
-}
-
-fn unquote_value(value: &str) -> String {
-    let Some(inner) = value
-        .strip_prefix('"')
-        .and_then(|rest| rest.strip_suffix('"'))
-    else {
-        return value.to_owned();
-    };
-    let mut plain = String::new();
-    let mut chars = inner.chars();
-    while let Some(character) = chars.next() {
-        plain.extend(match character {
-            '\\' => chars.next(),
-            character => Some(character),
-        });
-    }
-    plain
+    mycnf::quote(value)
 }
 
 #[cfg(test)]
@@ -152,7 +131,11 @@ mod tests {
             ("C:\\new", "\"C:\\\\new\""),
         ] {
             assert_eq!(quote_value(value), written);
-            assert_eq!(unquote_value(written), value);
+            let file = format!("a = b\n{USER_CONFIG_MARKER}\nkey = {written}\n");
+            assert_eq!(
+                parse_user_config(&file),
+                [("key".into(), value.into())].into()
+            );
         }
     }
 }

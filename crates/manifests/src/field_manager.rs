@@ -83,8 +83,10 @@ impl FieldManager {
     /// Whether this is a Katazuke manager that is no longer used for this kind. The operator
     /// releases its fields.
     pub fn is_obsolete(manager: &str, kind: &str) -> bool {
-        let current = OWNED_FIELDS.iter().filter(|row| row.kind == kind);
-        let mut current = current.map(|row| row.manager.name());
+        let mut current = OWNED_FIELDS
+            .iter()
+            .filter(|row| row.kind == kind)
+            .map(|row| row.manager.name());
         Self::is_katazuke_manager(manager) && current.all(|name| name != manager)
     }
 }
@@ -98,13 +100,14 @@ impl ConflictPolicy {
         let identity = label.is_some_and(|label| {
             ROUTING_LABELS.contains(&label) || IDENTITY_LABELS.contains(&label)
         });
-        match identity
+        if identity
             || field.starts_with(".metadata.ownerReferences")
             || field.starts_with(".spec.selector")
             || (kind == "Secret" && field.starts_with(".data"))
         {
-            true => Self::Take,
-            false => Self::Yield,
+            Self::Take
+        } else {
+            Self::Yield
         }
     }
 }
@@ -291,8 +294,10 @@ pub fn render_ownership_page() -> String {
             .iter()
             .map(|field| format!("`{field}`"))
             .collect();
-        let (kind, manager) = (row.kind, row.manager.name());
-        let (fields, set_in) = (fields.join(" "), row.configured_in);
+        let kind = row.kind;
+        let manager = row.manager.name();
+        let fields = fields.join(" ");
+        let set_in = row.configured_in;
         // Writing to a String cannot fail.
         let _ = writeln!(page, "| {kind} | `{manager}` | {fields} | {set_in} |");
     }
@@ -378,7 +383,8 @@ mod tests {
                 "{left}"
             );
         }
-        let (key, line) = (".data.tls.key", ".data.my.cnf");
+        let key = ".data.tls.key";
+        let line = ".data.my.cnf";
         assert_eq!(
             ConflictPolicy::for_field("Secret", key),
             ConflictPolicy::Take

@@ -27,9 +27,10 @@ impl Identity {
             let name = object.labels.as_ref().and_then(|all| all.get(labels::NAME));
             name.is_some_and(|name| name == Self::Distinct.application_name())
         };
-        match objects.peek().is_none() || objects.any(is_distinct) {
-            true => Self::Distinct,
-            false => Self::Legacy,
+        if objects.peek().is_none() || objects.any(is_distinct) {
+            Self::Distinct
+        } else {
+            Self::Legacy
         }
     }
 

@@ -36,8 +36,9 @@ pub fn conflicting_clusters(cluster: &str) -> Vec<(String, String)> {
     let needed = [primary_service(cluster), replica_service(cluster)];
     let longer_names = needed.into_iter().map(|name| (name.clone(), name));
     let suffixes = ["-primary", "-replica"].into_iter();
-    let shorter_names = suffixes.filter_map(|end| cluster.strip_suffix(end));
-    let shorter_names = shorter_names.filter(|name| !name.is_empty());
+    let shorter_names = suffixes
+        .filter_map(|end| cluster.strip_suffix(end))
+        .filter(|name| !name.is_empty());
     longer_names
         .chain(shorter_names.map(|name| (name.to_owned(), headless_service(cluster))))
         .collect()

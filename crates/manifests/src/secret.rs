@@ -12,7 +12,6 @@ use wire::layout;
 /// A certificate, its key, and the certificates to trust, in PEM.
 #[derive(Clone, PartialEq, Eq)]
 pub struct KeyPair {
-    /// The certificate.
     pub certificate: String,
     /// Its private key.
     pub key: String,
@@ -32,7 +31,6 @@ impl fmt::Debug for KeyPair {
 pub struct AppCredentials {
     /// Name of the account.
     pub user: String,
-    /// Its password.
     pub password: String,
     /// The database that it owns.
     pub database: String,

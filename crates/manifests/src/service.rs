@@ -32,9 +32,7 @@ pub fn endpoint_port() -> EndpointPort {
 pub struct Services {
     /// Provides DNS names for all instances, ready or not.
     pub headless: Service,
-    /// The primary.
     pub primary: Service,
-    /// The replicas.
     pub replica: Service,
 }
 

@@ -57,9 +57,12 @@ fn objects(cluster: &ValidatedCluster) -> Vec<(FieldManager, Value)> {
 fn backup_objects() -> Vec<(FieldManager, Value)> {
     let cluster = backup::tests::with_store(&json!({"url": "pvc://vault"}));
     backup::tests::objects(&cluster)
-        .map(|object| match object["kind"] == "Service" {
-            true => (FieldManager::Services, object),
-            false => (FieldManager::Backups, object),
+        .map(|object| {
+            if object["kind"] == "Service" {
+                (FieldManager::Services, object)
+            } else {
+                (FieldManager::Backups, object)
+            }
         })
         .into()
 }

@@ -74,8 +74,9 @@ fn secret(
     let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned()));
     let mut annotations = BTreeMap::from([(USER_ANNOTATION.to_owned(), name.clone())]);
     annotations.extend(annotation.map(|(key, value)| (key.to_owned(), value)));
-    let data = data.into_iter();
-    let data = data.map(|(key, value)| (key.to_owned(), ByteString(value.into_bytes())));
+    let data = data
+        .into_iter()
+        .map(|(key, value)| (key.to_owned(), ByteString(value.into_bytes())));
     Secret {
         metadata: ObjectMeta {
             name: Some(secret_name(&name)),

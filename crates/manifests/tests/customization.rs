@@ -42,7 +42,8 @@ fn errors(overrides: &Value) -> Vec<String> {
 #[test]
 fn instance_pod_has_every_addition() {
     let spec = &pod(&cluster(&json!({})))["spec"];
-    let (mysqld, sidecar) = (&spec["containers"][0], &spec["containers"][1]);
+    let mysqld = &spec["containers"][0];
+    let sidecar = &spec["containers"][1];
     let restricted = json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}});
     assert_eq!(sidecar["securityContext"], restricted);
     assert_eq!(spec["initContainers"][0]["name"], "agent");

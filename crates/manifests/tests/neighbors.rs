@@ -46,10 +46,8 @@ fn objects(cluster: &ValidatedCluster) -> [Value; 7] {
         ordinal: 0,
         generation: 0,
     };
-    let (policy, restore) = (
-        cluster.backup.as_ref().unwrap(),
-        cluster.restore.as_ref().unwrap(),
-    );
+    let policy = cluster.backup.as_ref().unwrap();
+    let restore = cluster.restore.as_ref().unwrap();
     let request = BackupRequest {
         name: "b".into(),
         uid: "b".into(),

@@ -72,7 +72,8 @@ const CHECKED_BY_BACKUPS: [&str; 19] = [
 #[test]
 fn rejects_same_specs_as_crd() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../api/tests/specs");
-    let (mut refused, mut accepted) = (0, 0);
+    let mut refused = 0;
+    let mut accepted = 0;
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         let file = path.file_name().unwrap().to_string_lossy().into_owned();

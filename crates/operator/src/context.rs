@@ -225,8 +225,8 @@ impl Context {
             platform,
             game_days,
         } = params;
-        let (caches, reconcile_permits) =
-            (Caches::new(), Semaphore::new(MAX_CONCURRENT_RECONCILES));
+        let caches = Caches::new();
+        let reconcile_permits = Semaphore::new(MAX_CONCURRENT_RECONCILES);
         Arc::new(Self {
             client,
             budget,

@@ -78,7 +78,8 @@ mod tests {
             namespace: "db".to_owned(),
             name: "shop".to_owned(),
         };
-        let (passes, others) = (PassCounter::default(), PassCounter::default());
+        let passes = PassCounter::default();
+        let others = PassCounter::default();
         assert!(!passes.span(&key, "clustering").is_disabled());
         assert_eq!(passes.count.load(Ordering::Relaxed), 1);
         assert_ne!(passes.id_prefix, others.id_prefix);

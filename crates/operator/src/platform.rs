@@ -28,9 +28,11 @@ impl PlatformOptions {
         if architectures.is_empty() {
             architectures.push(own_architecture().to_owned());
         }
-        let domain = self.cluster_domain.clone().filter(|it| !it.is_empty());
-        let domain =
-            domain.or_else(|| search_domain(&std::fs::read_to_string(RESOLVER_CONFIG).ok()?));
+        let domain = self
+            .cluster_domain
+            .clone()
+            .filter(|it| !it.is_empty())
+            .or_else(|| search_domain(&std::fs::read_to_string(RESOLVER_CONFIG).ok()?));
         Platform {
             architectures,
             assigns_ids: self.platform_assigned_ids,

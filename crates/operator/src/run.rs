@@ -100,7 +100,9 @@ pub async fn run(
         FaultInjector::if_enabled(&options.operator_faults, || std::process::abort());
     let lease_runtime = process::spawn_runtime("lease")?;
     let lease_client = {
-        let (term, metrics, injector) = (term.clone(), metrics.clone(), fault_injector.clone());
+        let term = term.clone();
+        let metrics = metrics.clone();
+        let injector = fault_injector.clone();
         let building = async move { build_client(&term, metrics, injector.as_ref()).await };
         run_on(&lease_runtime, building).await?
     };
@@ -191,25 +193,25 @@ pub async fn run_with(
         events,
         agent_image: options.agent_image.clone(),
         platform: options.platform.resolve(),
-        game_days: match options.game_days {
-            true => GameDayMode::Armed,
-            false => GameDayMode::Off,
+        game_days: if options.game_days {
+            GameDayMode::Armed
+        } else {
+            GameDayMode::Off
         },
     });
     background.spawn(health::serve(options.listen, context.clone()).await?);
     background.spawn(explain::serve(options.explain_listen, context.clone(), level).await?);
     if options.shard.is_default() {
-        let (context, namespace) = (context.clone(), options.namespace.clone());
+        let context = context.clone();
+        let namespace = options.namespace.clone();
         background.spawn(faults::poll_fault_requests(
             context,
             namespace,
             fault_injector,
         ));
     }
-    let (trigger, watched) = (
-        ReconcileTrigger::default(),
-        options.watch_namespace.as_deref(),
-    );
+    let trigger = ReconcileTrigger::default();
+    let watched = options.watch_namespace.as_deref();
     start_watches(&context, &client, watched, &trigger, &mut background);
     while !wait_for_cache_sync(&context, &stop).await {
         tracing::warn!("still waiting for the watch caches to sync");
@@ -228,12 +230,15 @@ async fn run_leader_terms(
     (client, runtime): (Client, Handle),
     stop: &CancellationToken,
 ) {
-    let (name, identity) = (options.shard.lease_name(), options.identity.clone());
+    let name = options.shard.lease_name();
+    let identity = options.identity.clone();
     let mut elector = LeaderElector::new(client, &options.namespace, &name, identity);
-    let (metrics, is_default) = (&context.metrics, options.shard.is_default());
-    let leading = match is_default {
-        true => &metrics.leading,
-        false => &metrics.shard_leading,
+    let metrics = &context.metrics;
+    let is_default = options.shard.is_default();
+    let leading = if is_default {
+        &metrics.leading
+    } else {
+        &metrics.shard_leading
     };
     while crd_check::wait_for_current_crd(context, stop).await {
         let stopped = stop.clone();
@@ -244,7 +249,8 @@ async fn run_leader_terms(
         let _task = (options.protect_crd && is_default).then(|| crd_protection::spawn(context));
         context.term.set(term.clone());
         leading.set(1);
-        let (namespace, trigger) = (&options.namespace, trigger.clone());
+        let namespace = &options.namespace;
+        let trigger = trigger.clone();
         let clusters = supervisor::run(context.clone(), namespace, trigger, term.ended());
         let stopped = stop.clone();
         let renewing = async move {

@@ -103,7 +103,8 @@ async fn watch_nodes(context: Arc<Context>, client: Client, trigger: ReconcileTr
         node.status = None;
         node.annotations_mut().clear();
     };
-    let (api, config) = (Api::<Node>::all(client), watcher::Config::default());
+    let api = Api::<Node>::all(client);
+    let config = watcher::Config::default();
     let cache = caches.nodes.clone();
     run_reflector(api, config, cache, strip, trust_delete_events(), on_change).await;
 }
@@ -135,8 +136,7 @@ fn start_sql_object_watches(watches: &mut WatchSpawner<'_>, caches: &Caches) {
 
 /// Keeps only the fields that the operator reads: the node name, PVCs and images.
 fn strip_pod_spec(spec: PodSpec) -> PodSpec {
-    let containers = spec.containers.into_iter();
-    let containers = containers.map(|container| Container {
+    let containers = spec.containers.into_iter().map(|container| Container {
         name: container.name,
         image: container.image,
         ..Container::default()

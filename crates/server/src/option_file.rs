@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wire::variables::{canonical_name, is_dynamic, is_flag, parse_size};
+use mycnf::option_name;
+use wire::variables::{is_dynamic, is_flag, parse_size};
 
 /// Set after startup, because mysqld exits if the zone is not in its tables yet.
 pub const TIME_ZONE: &str = "default_time_zone";
@@ -25,7 +26,7 @@ pub struct Setting {
 impl Setting {
     /// mysqld would read both `flag =` and `flag = yes` as OFF.
     pub fn new(key: &str, value: &str) -> Self {
-        let name = canonical_name(key);
+        let name = option_name(key);
         let value = match (is_flag(key), value.to_ascii_lowercase().as_str()) {
             (true, "" | "on" | "yes" | "true") => takes_argument(&name).then_some("ON"),
             // This option reads 0 as ON, whereas only 0 negates the prefix `skip` of others.
@@ -54,13 +55,9 @@ pub struct OptionFile {
 }
 
 impl OptionFile {
-    /// Parses a generated file, which has one section and no trailing comments.
+    /// Parses a generated file, which has one section.
     pub fn parse(text: &str) -> Self {
-        let lines = text.lines().map(str::trim);
-        let settings = lines
-            .filter(|line| !line.is_empty() && !line.starts_with(['#', ';', '[', '!']))
-            .map(|line| line.split_once('=').unwrap_or((line, "")))
-            .map(|(key, value)| Setting::new(key.trim(), &unquote(value.trim())));
+        let settings = mycnf::options(text).map(|(key, value)| Setting::new(key, &value));
         Self {
             settings: settings.collect(),
         }
@@ -161,11 +158,7 @@ impl OptionFile {
                 text.push_str(key);
             }
             if let Some(value) = value {
-                text.extend([
-                    " = \"",
-                    &value.replace('\\', "\\\\").replace('"', "\\\""),
-                    "\"",
-                ]);
+                text.extend([" = ", &mycnf::quote(value)]);
             }
             text.push('\n');
         }
@@ -177,22 +170,6 @@ impl OptionFile {
 fn takes_argument(flag: &str) -> bool {
     let prefixes = ["skip_", "disable_", "enable_"];
     !matches!(flag, "ansi" | "core_file") && !prefixes.iter().any(|it| flag.starts_with(it))
-}
-
-fn unquote(value: &str) -> String {
-    let between = |quote| value.strip_prefix(quote)?.strip_suffix(quote);
-    let mut characters = between('"')
-        .or_else(|| between('\''))
-        .unwrap_or(value)
-        .chars();
-    let mut plain = String::new();
-    while let Some(character) = characters.next() {
-        plain.extend(match character {
-            '\\' => characters.next(),
-            other => Some(other),
-        });
-    }
-    plain
 }
 
 #[cfg(test)]

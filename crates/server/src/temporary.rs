@@ -84,12 +84,18 @@ pub fn is_overridden(name: &str) -> bool {
 /// Renders the option file for an instance's my.cnf. Every option gets the prefix `loose_`, because
 /// `--initialize` loads no plugins and each release series lacks some variables.
 pub fn render(instance: &OptionFile) -> String {
-    let inherited = instance.settings.iter();
-    let inherited = inherited.filter(|it| !is_overridden(&it.name)).cloned();
+    let inherited = instance
+        .settings
+        .iter()
+        .filter(|it| !is_overridden(&it.name))
+        .cloned();
     let plugins = forced::PLUGINS.map(|plugin| ("plugin_load_add", plugin));
     let variables = forced::VARIABLES.map(|(name, value, _)| (name, value));
-    let own = plugins.iter().chain(&variables).chain(OVERRIDES);
-    let own = own.map(|(name, value)| Setting::new(name, value));
+    let own = plugins
+        .iter()
+        .chain(&variables)
+        .chain(OVERRIDES)
+        .map(|(name, value)| Setting::new(name, value));
     let file = OptionFile {
         settings: inherited.chain(own).collect(),
     };
@@ -104,8 +110,10 @@ pub fn startup_statements(instance: &OptionFile, installed: &[String]) -> Vec<St
         .map(|name| format!("file://{name}"))
         .filter(|urn| !installed.contains(urn))
         .map(|urn| format!("INSTALL COMPONENT {}", quote::literal(&urn)));
-    let zone = instance.get(TIME_ZONE).map(quote::literal);
-    let zone = zone.map(|zone| format!("SET GLOBAL time_zone={zone}"));
+    let zone = instance
+        .get(TIME_ZONE)
+        .map(quote::literal)
+        .map(|zone| format!("SET GLOBAL time_zone={zone}"));
     components.chain(zone).collect()
 }
 

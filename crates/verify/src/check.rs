@@ -25,7 +25,8 @@ pub struct DurabilityCheck {
 impl DurabilityCheck {
     /// Compares the history with the IDs that are `present` on a server.
     pub fn compare(history: &WriteHistory, present: &BTreeSet<u64>) -> Self {
-        let (mut acknowledged, mut unknown) = (BTreeSet::new(), BTreeSet::new());
+        let mut acknowledged = BTreeSet::new();
+        let mut unknown = BTreeSet::new();
         for attempt in &history.attempts {
             match attempt.answer {
                 WriteOutcome::Acknowledged { .. } => drop(acknowledged.insert(attempt.id)),
@@ -162,7 +163,8 @@ mod tests {
                     gtid: None,
                 },
             };
-            let (started_micros, ended_micros) = (number(2), number(3));
+            let started_micros = number(2);
+            let ended_micros = number(3);
             WriteAttempt {
                 id: number(0),
                 client: 1,

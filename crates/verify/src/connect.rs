@@ -26,9 +26,10 @@ pub const MYSQL_PORT: u16 = 3306;
 impl fmt::Display for ServerAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { host, port } = self;
-        match host.contains(':') {
-            true => write!(f, "[{host}]:{port}"),
-            false => write!(f, "{host}:{port}"),
+        if host.contains(':') {
+            write!(f, "[{host}]:{port}")
+        } else {
+            write!(f, "{host}:{port}")
         }
     }
 }
@@ -94,7 +95,6 @@ pub enum TlsMode {
 pub struct ClientTimeouts {
     /// The timeout for opening a connection.
     pub connect: Duration,
-    /// The timeout for a statement.
     pub statement: Duration,
 }
 
@@ -176,7 +176,6 @@ impl MysqlEndpoint {
 pub(crate) enum ServerRequirement {
     /// A server with `read_only` off.
     Writable,
-    /// Any server.
     Any,
 }
 

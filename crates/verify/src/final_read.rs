@@ -142,8 +142,9 @@ async fn connect_before_deadline(
     deadline: Instant,
 ) -> Result<MysqlSession, MysqlRequestError> {
     // Allow one attempt even if an earlier instance used up the time.
-    let remaining = deadline.saturating_duration_since(Instant::now());
-    let remaining = remaining.max(endpoint.timeouts.connect);
+    let remaining = deadline
+        .saturating_duration_since(Instant::now())
+        .max(endpoint.timeouts.connect);
     endpoint.connect_with_retry(requirement, remaining).await
 }
 

@@ -14,7 +14,6 @@ use super::read::AppendLogEntry;
 pub struct LogFork {
     /// The log number.
     pub log: u32,
-    /// The position in the log.
     pub position: u64,
     /// The IDs of the conflicting writes.
     pub writes: Vec<u64>,
@@ -40,11 +39,13 @@ pub fn find_forks<'a>(
         record_write(entry.log, entry.position, entry.id);
         record_write(entry.log, entry.position.saturating_sub(1), entry.previous);
     }
-    let forked = positions.into_iter().filter(|(_, writes)| writes.len() > 1);
-    let forked = forked.map(|((log, position), writes)| LogFork {
-        log,
-        position,
-        writes: writes.into_iter().collect(),
-    });
+    let forked = positions
+        .into_iter()
+        .filter(|(_, writes)| writes.len() > 1)
+        .map(|((log, position), writes)| LogFork {
+            log,
+            position,
+            writes: writes.into_iter().collect(),
+        });
     forked.collect()
 }

@@ -51,10 +51,8 @@ pub fn write_gap(
 /// ongoing outage counts too.
 pub fn longest_write_downtime_ms(history: &WriteHistory) -> Option<u64> {
     let end_times = history.attempts.iter().map(|attempt| attempt.ended_micros);
-    let (begin, end) = (
-        history.to_wall_micros(0),
-        history.to_wall_micros(end_times.max()?),
-    );
+    let begin = history.to_wall_micros(0);
+    let end = history.to_wall_micros(end_times.max()?);
     let mut times = successful_probe_times(history);
     times.insert(0, begin);
     times.push(end);

@@ -55,7 +55,6 @@ pub struct WriteAttempt {
     pub started_micros: u64,
     /// Microseconds from the start of the writer to the response or timeout.
     pub ended_micros: u64,
-    /// The outcome.
     pub answer: WriteOutcome,
     /// The log position, for an append that sent its COMMIT.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -93,22 +92,14 @@ pub enum HistoryLine {
 /// A malformed or incomplete history.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidHistoryError {
-    /// A complete line is malformed.
     #[error("failed to parse a history line")]
     MalformedLine(#[from] serde_json::Error),
-    /// The header is missing.
     #[error("the history has no Begin line")]
     MissingHeader,
-    /// The end marker is missing or has a different count.
     #[error(
         "the history is incomplete: found {written} attempts, but its End line is missing or declares {declared}"
     )]
-    Incomplete {
-        /// The number of attempts in the file.
-        written: u64,
-        /// The number in the end marker, or 0 if there is none.
-        declared: u64,
-    },
+    Incomplete { written: u64, declared: u64 },
 }
 
 /// A write history, possibly incomplete.
@@ -187,9 +178,11 @@ impl WriteHistory {
     /// Counts the successful probes that started after the given wall-clock time. Attempts are
     /// ordered by completion, so only the most recent ones are scanned.
     pub fn successful_probes_since(&self, wall_micros: u64) -> usize {
-        let recent = self.attempts.iter().rev();
-        let recent =
-            recent.take_while(|attempt| self.to_wall_micros(attempt.ended_micros) > wall_micros);
+        let recent = self
+            .attempts
+            .iter()
+            .rev()
+            .take_while(|attempt| self.to_wall_micros(attempt.ended_micros) > wall_micros);
         let successful = recent.filter(|attempt| {
             let began = self.to_wall_micros(attempt.started_micros);
             attempt.client == PROBE_CLIENT && began > wall_micros && attempt.is_acknowledged()

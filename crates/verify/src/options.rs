@@ -82,24 +82,21 @@ pub enum ReportFormat {
 
 fn parse_schema_name(text: &str) -> Result<String, String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
-    match !text.is_empty() && text.len() <= 64 && text.chars().all(is_plain) {
-        true => Ok(text.to_owned()),
-        false => Err("must be 1 to 64 letters, digits, hyphens or underscores".to_owned()),
+    if !text.is_empty() && text.len() <= 64 && text.chars().all(is_plain) {
+        Ok(text.to_owned())
+    } else {
+        Err("must be 1 to 64 letters, digits, hyphens or underscores".to_owned())
     }
 }
 
 /// Invalid options.
 #[derive(Debug, thiserror::Error)]
 pub enum OptionsError {
-    /// The password or CA file is unreadable.
     #[error("failed to read {path}")]
     File {
-        /// The path of the file.
         path: PathBuf,
-        /// The underlying error.
         source: std::io::Error,
     },
-    /// The run would exceed the history size limit.
     #[error("{0} writes exceed the limit of {WRITES_MAX} per run; lower --seconds or --rate")]
     TooManyWrites(u64),
 }
@@ -143,8 +140,12 @@ impl VerifyOptions {
 
     /// Reads the password and strips trailing newlines, which editors add.
     fn read_password(&self) -> Result<String, OptionsError> {
-        let text = self.password_file.as_ref().map(read_file).transpose()?;
-        let text = text.unwrap_or_default();
+        let text = self
+            .password_file
+            .as_ref()
+            .map(read_file)
+            .transpose()?
+            .unwrap_or_default();
         Ok(text.trim_end_matches(['\r', '\n']).to_owned())
     }
 }

@@ -22,7 +22,6 @@ pub struct TableSnapshot {
     pub server: String,
     /// `@@gtid_executed`, as text.
     pub executed: String,
-    /// `CHECKSUM TABLE`.
     pub checksum: Option<u64>,
     /// The IDs of all writes in the set table and the logs.
     pub ids: BTreeSet<u64>,

@@ -13,15 +13,11 @@ use super::wall_micros;
 /// The history could not be written or read.
 #[derive(Debug, thiserror::Error)]
 pub enum HistoryFileError {
-    /// An I/O error.
     #[error("failed to access history file {path}")]
     Io {
-        /// The path of the history file.
         path: PathBuf,
-        /// The underlying error.
         source: std::io::Error,
     },
-    /// The contents are malformed or incomplete.
     #[error("invalid write history")]
     Invalid(#[from] InvalidHistoryError),
 }
@@ -108,9 +104,10 @@ pub fn record_history(
 ) -> Result<WriteHistory, HistoryFileError> {
     let mut recorder = HistoryRecorder::start(path, location, wall_micros())?;
     while let Some(attempt) = attempts.blocking_recv() {
-        let flush_mode = match attempts.is_empty() {
-            true => FlushMode::Immediate,
-            false => FlushMode::Buffered,
+        let flush_mode = if attempts.is_empty() {
+            FlushMode::Immediate
+        } else {
+            FlushMode::Buffered
         };
         recorder.record(attempt, flush_mode)?;
     }
@@ -157,8 +154,7 @@ impl HistoryFile {
         flush_mode: FlushMode,
     ) -> Result<(), HistoryFileError> {
         let text = serde_json::to_string(line).map_err(InvalidHistoryError::from)?;
-        let written = writeln!(self.file, "{text}");
-        let written = written.and_then(|()| match flush_mode {
+        let written = writeln!(self.file, "{text}").and_then(|()| match flush_mode {
             FlushMode::Buffered => Ok(()),
             FlushMode::Immediate => self.file.flush(),
         });

@@ -9,34 +9,26 @@ use super::connect::{MysqlEndpoint, MysqlSession, ServerRequirement};
 /// A failed MySQL request.
 #[derive(Debug, thiserror::Error)]
 pub enum MysqlRequestError {
-    /// The server returned an error or the connection was lost.
     #[error("failed to {operation} {address}")]
     Failed {
-        /// The operation, ending in a preposition: "create tables on".
         operation: &'static str,
-        /// The server address.
         address: String,
-        /// The driver error.
         source: mysql_async::Error,
     },
-    /// The request timed out, and its outcome is unknown.
     #[error("failed to {operation} {address} within {seconds} s{detail}")]
     TimedOut {
-        /// The operation, ending in a preposition: "connect to".
         operation: &'static str,
-        /// The server address.
         address: String,
-        /// The timeout.
         seconds: u64,
-        /// The last error, prefixed with a colon, or empty.
         detail: String,
     },
 }
 
 /// Formats an error and its sources on one line.
 pub fn format_error_chain(error: &dyn std::error::Error) -> String {
-    let causes = std::iter::successors(Some(error), |error| error.source());
-    let causes: Vec<String> = causes.map(ToString::to_string).collect();
+    let causes: Vec<String> = std::iter::successors(Some(error), |error| error.source())
+        .map(ToString::to_string)
+        .collect();
     causes.join(": ")
 }
 
@@ -70,9 +62,10 @@ impl MysqlEndpoint {
             operation,
             address: self.address.to_string(),
             seconds: time_limit.as_secs(),
-            detail: match reason.is_empty() {
-                true => String::new(),
-                false => format!(": {reason}"),
+            detail: if reason.is_empty() {
+                String::new()
+            } else {
+                format!(": {reason}")
             },
         }
     }

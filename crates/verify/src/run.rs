@@ -26,28 +26,21 @@ const MAX_CONCURRENT_PROBES: usize = 40;
 /// An error that prevents a report.
 #[derive(Debug, thiserror::Error)]
 pub enum VerifyError {
-    /// The options are invalid.
     #[error(transparent)]
     Options(#[from] OptionsError),
-    /// The history could not be written or read.
     #[error(transparent)]
     History(#[from] HistoryFileError),
     /// The history was not written by `katazuke verify`.
     #[error("the history does not name its tables; use a file written with --history")]
     MissingTableLocation,
-    /// A MySQL request failed.
     #[error(transparent)]
     Request(#[from] MysqlRequestError),
-    /// The schema contains the tables of another run.
     #[error(
         "schema {schema} contains tables from another run; use a different --schema or, if that \
          run has finished, drop katazuke_verify_set, katazuke_verify_heads and \
          katazuke_verify_entries"
     )]
-    SchemaInUse {
-        /// The schema name.
-        schema: String,
-    },
+    SchemaInUse { schema: String },
 }
 
 /// Writes until the duration elapses or `stopped` becomes true, then verifies the writes.
@@ -145,7 +138,8 @@ async fn record_workload(
         .await?;
     drop(session);
     let (sender, attempts) = mpsc::unbounded_channel();
-    let (file, recorded_location) = (options.history.clone(), location.clone());
+    let file = options.history.clone();
+    let recorded_location = location.clone();
     let recorder = tokio::task::spawn_blocking(move || {
         record_history(file.as_deref(), Some(recorded_location), attempts)
     });

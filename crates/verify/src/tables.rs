@@ -45,7 +45,6 @@ pub struct AppendLogTables {
 /// The location of the tables created for one history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableLocation {
-    /// The schema.
     pub schema: String,
     /// Whether the run created the schema and should drop it with the tables.
     #[serde(rename = "made")]

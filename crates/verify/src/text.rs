@@ -27,7 +27,8 @@ impl Display for VerifyReport {
             self.attempted, self.ok, self.failed, self.unknown, self.recovered
         )?;
         if let Some(milliseconds) = self.longest_without_write_milliseconds {
-            let (seconds, rest) = (milliseconds / 1000, milliseconds % 1000);
+            let seconds = milliseconds / 1000;
+            let rest = milliseconds % 1000;
             writeln!(f, "longest write downtime: {seconds}.{rest:03} s")?;
         }
         for item in &self.acknowledged_by {
@@ -122,9 +123,10 @@ impl Display for LostWrite {
             write!(f, ", GTID {gtid}")?;
         }
         write!(f, "; missing on {}", self.missing_on.join(", "))?;
-        match self.still_on.is_empty() {
-            true => Ok(()),
-            false => write!(f, "; still on {}", self.still_on.join(", ")),
+        if self.still_on.is_empty() {
+            Ok(())
+        } else {
+            write!(f, "; still on {}", self.still_on.join(", "))
         }
     }
 }

@@ -41,7 +41,8 @@ async fn detects_lost_writes_after_async_failover() {
     // The old primary restarts standalone, with its unreplicated writes.
     cluster.signal(A, ProcessControl::Boot).await;
     cluster.execute(A, &[Statement::Offline(Switch::Off)]).await;
-    let (on_a, on_b) = (cluster.write_ids(A).await, cluster.write_ids(B).await);
+    let on_a = cluster.write_ids(A).await;
+    let on_b = cluster.write_ids(B).await;
     let report = verifying.finish().await;
     println!("{report}");
 
@@ -131,7 +132,8 @@ async fn recreates_and_drops_tables() {
     let mut cluster = TestCluster::start(1).await;
     cluster.execute(A, &[Statement::Open]).await;
     cluster.create_schema(A, SCHEMA).await;
-    let (endpoint, time_limit) = (cluster.endpoint(A), Duration::from_mins(1));
+    let endpoint = cluster.endpoint(A);
+    let time_limit = Duration::from_mins(1);
     let location = TableLocation {
         schema: SCHEMA.to_owned(),
         owns_schema: false,

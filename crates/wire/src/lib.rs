@@ -5,6 +5,8 @@
 //! types can change freely. Section numbers and rule IDs refer to docs/clustering.md, and fact
 //! numbers to docs/mysql-facts.md.
 
+#![warn(missing_docs)]
+
 pub mod archive_exit;
 pub mod backup;
 mod command;

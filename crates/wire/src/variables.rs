@@ -1,6 +1,8 @@
 //! MySQL option names and values, as both the operator and the agent must interpret them. The
 //! agent's mysqld tests check the lists against real servers.
 
+use mycnf::option_name;
+
 /// The reason of the warning that mysqld runs with the last working my.cnf.
 pub const CONFIG_ROLLED_BACK: &str = "ConfigRolledBack";
 
@@ -15,21 +17,15 @@ pub fn dynamic_variables() -> impl Iterator<Item = &'static str> {
     include_str!("variables/dynamic.txt").lines()
 }
 
-/// Returns an option's name in lower case, with underscores and without `loose_`.
-pub fn canonical_name(key: &str) -> String {
-    let name = key.trim().to_ascii_lowercase().replace('-', "_");
-    name.trim_start_matches("loose_").to_owned()
-}
-
 /// Whether the agent applies this option without a restart.
 pub fn is_dynamic(key: &str) -> bool {
-    let name = canonical_name(key);
+    let name = option_name(key);
     dynamic_variables().any(|known| known == name)
 }
 
 /// Whether the option is a boolean or another flag that my.cnf accepts without a value.
 pub fn is_flag(key: &str) -> bool {
-    let name = canonical_name(key);
+    let name = option_name(key);
     let mut flags = include_str!("variables/flags.txt").lines();
     matches!(
         name.split_once('_'),

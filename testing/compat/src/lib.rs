@@ -18,8 +18,11 @@ const RELEASES: [&str; 2] = ["791a27b", "731683b0"];
 /// The locations of a baseline file or directory, in every release that has it.
 fn paths(file: &str) -> Vec<PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat");
-    let paths = RELEASES.iter().map(|release| root.join(release).join(file));
-    let paths: Vec<PathBuf> = paths.filter(|path| path.exists()).collect();
+    let paths: Vec<PathBuf> = RELEASES
+        .iter()
+        .map(|release| root.join(release).join(file))
+        .filter(|path| path.exists())
+        .collect();
     assert!(!paths.is_empty(), "no release in compat/ has {file}");
     paths
 }

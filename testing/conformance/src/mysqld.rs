@@ -79,9 +79,10 @@ pub(crate) fn initialize(datadir: &Path, log: &Path) -> Result<()> {
         .stderr(log)
         .status()
         .map_err(|error| error.to_string())?;
-    match status.success() {
-        true => Ok(()),
-        false => Err(format!("mysqld initialization failed: {status}")),
+    if status.success() {
+        Ok(())
+    } else {
+        Err(format!("mysqld initialization failed: {status}"))
     }
 }
 
@@ -146,9 +147,10 @@ impl Mysqld {
         ];
         for name in (0..3).map(ServerId) {
             let user = format!("'kz_{name}'@'%'");
-            let lock = match self.peers.contains(&name) {
-                true => "UNLOCK",
-                false => "LOCK",
+            let lock = if self.peers.contains(&name) {
+                "UNLOCK"
+            } else {
+                "LOCK"
             };
             lines.push(format!("CREATE USER IF NOT EXISTS {user} IDENTIFIED BY ''"));
             lines.push(format!(

@@ -75,12 +75,13 @@ async fn run_line(
                 .step(step)
                 .await
                 .map_err(|why| case_failure(text, why))?;
-            match model == server {
-                true => Ok(()),
-                false => Err(case_failure(
+            if model == server {
+                Ok(())
+            } else {
+                Err(case_failure(
                     text,
                     format!("{step:?}: the model returned {model:?}, the server {server:?}"),
-                )),
+                ))
             }
         }
     }
@@ -148,8 +149,9 @@ async fn run_server_check(lab: &mut RealServers, real: &ServerCheck) -> Result<(
             (what, wanted.to_string(), found.to_string())
         }
     };
-    match wanted == found {
-        true => Ok(()),
-        false => Err(format!("{what} is {found}, expected {wanted}")),
+    if wanted == found {
+        Ok(())
+    } else {
+        Err(format!("{what} is {found}, expected {wanted}"))
     }
 }

@@ -48,10 +48,12 @@ fn interval() -> impl Strategy<Value = String> {
         any::<bool>(),
     )
         .prop_map(|(a, b, before, after, single)| {
-            let (first, last) = (a.min(b), a.max(b));
-            match single {
-                true => format!("{before}{first}{after}"),
-                false => format!("{before}{first}{after}-{before}{last}{after}"),
+            let first = a.min(b);
+            let last = a.max(b);
+            if single {
+                format!("{before}{first}{after}")
+            } else {
+                format!("{before}{first}{after}-{before}{last}{after}")
             }
         })
 }
@@ -61,9 +63,10 @@ fn uuid_set() -> impl Strategy<Value = String> {
     let part = (prop::option::weighted(0.3, 0..TAGS.len()), interval());
     let parts = prop::collection::vec(part, 1..5);
     (0..UUIDS.len(), any::<bool>(), whitespace(), parts).prop_map(|(uuid, upper, gap, parts)| {
-        let mut text = match upper {
-            true => UUIDS[uuid].to_uppercase(),
-            false => UUIDS[uuid].to_owned(),
+        let mut text = if upper {
+            UUIDS[uuid].to_uppercase()
+        } else {
+            UUIDS[uuid].to_owned()
         };
         text.push_str(gap);
         for (tag, interval) in parts {
@@ -156,19 +159,22 @@ fn runner() -> TestRunner {
 #[test]
 fn set_operations_match_mysql() {
     let real = ReferenceServer::new();
-    let (subsets, empty) = (Cell::new(0), Cell::new(0));
+    let subsets = Cell::new(0);
+    let empty = Cell::new(0);
     let pairs = (gtid_set(), gtid_set(), any::<bool>());
     let checked = runner().run(&pairs, |(a, other, within)| {
         // Otherwise a subset would hardly be met.
-        let b = match within {
-            true => format!("{other},{a}"),
-            false => other,
+        let b = if within {
+            format!("{other},{a}")
+        } else {
+            other
         };
         let ours = |text: &str| {
             text.parse::<GtidSet>()
                 .unwrap_or_else(|why| panic!("{why}: {text}"))
         };
-        let (set_a, set_b) = (ours(&a), ours(&b));
+        let set_a = ours(&a);
+        let set_b = ours(&b);
         prop_assert_eq!(
             real.normalize(&a),
             Some(format!("{set_a:#}")),
@@ -204,7 +210,8 @@ fn set_operations_match_mysql() {
 #[test]
 fn parser_agrees_with_mysql() {
     let real = ReferenceServer::new();
-    let (same, refused) = (Cell::new(0), Cell::new(0));
+    let same = Cell::new(0);
+    let refused = Cell::new(0);
     let lenient = RefCell::new(BTreeMap::<String, (u32, String)>::new());
     let checked = runner().run(&token_sequence(), |text| {
         let there = real.normalize(&text);

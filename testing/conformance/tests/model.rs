@@ -35,7 +35,8 @@ async fn run_worker(number: usize) -> (usize, Vec<String>) {
     let mut lab = RealServers::new(3)
         .await
         .unwrap_or_else(|why| panic!("{why}"));
-    let (mut held, mut broken) = (0, Vec::new());
+    let mut held = 0;
+    let mut broken = Vec::new();
     for (file, case) in cases().into_iter().skip(number).step_by(WORKER_COUNT) {
         let begun = Instant::now();
         let ended = run(&mut lab, &case).await;
@@ -67,7 +68,8 @@ async fn model_matches_real_mysql() {
     let lanes: Vec<_> = (0..WORKER_COUNT)
         .map(|number| tokio::spawn(run_worker(number)))
         .collect();
-    let (mut held, mut broken) = (0, Vec::new());
+    let mut held = 0;
+    let mut broken = Vec::new();
     for lane in lanes {
         let (more, differ) = lane.await.unwrap_or_else(|why| panic!("{why}"));
         held += more;

@@ -57,14 +57,16 @@ impl Application {
     /// Installs the schema from the package extracted at `root`, then runs all upgrades. Many of
     /// their statements fail, because the schema is already current. Returns a summary.
     pub fn install(&self, server: &Client, root: &Path) -> io::Result<String> {
-        let (database, options) = (self.database, self.database_options);
+        let database = self.database;
+        let options = self.database_options;
         server.query(&format!("CREATE DATABASE {database} {options}"))?;
         let mut installed = 0;
         for file in self.installation {
             installed += statement_count(&server.query(&self.script(&root.join(file))?)?)?;
         }
         self.add_default_rows(server)?;
-        let (mut upgrades, mut failed) = (0, 0);
+        let mut upgrades = 0;
+        let mut failed = 0;
         for path in self.upgrades.iter().map(|it| root.join(it)) {
             let output = server.run(&self.script(&path)?)?;
             upgrades += statement_count(&output.rows)?;
@@ -75,9 +77,10 @@ impl Application {
              succeeded",
             upgrades.saturating_sub(failed)
         );
-        match failed < upgrades {
-            true => Ok(summary),
-            false => Err(io::Error::other(summary)),
+        if failed < upgrades {
+            Ok(summary)
+        } else {
+            Err(io::Error::other(summary))
         }
     }
 
@@ -88,7 +91,8 @@ impl Application {
              FROM information_schema.tables WHERE table_schema='{}'",
             self.database
         ))?;
-        let (database, inserts) = (self.database, inserts.join("\n"));
+        let database = self.database;
+        let inserts = inserts.join("\n");
         let script = format!("USE {database};\nSET foreign_key_checks=0;\n{inserts}");
         server.query(&script).map(drop)
     }
@@ -125,7 +129,9 @@ fn read_sql(path: &Path) -> io::Result<String> {
 
 /// Includes the few statements that the client and [`Application::script`] add.
 fn statement_count(rows: &[String]) -> io::Result<usize> {
-    let count = rows.last().and_then(|it| it.strip_prefix("Questions\t"));
-    let count = count.and_then(|it| it.parse().ok());
+    let count = rows
+        .last()
+        .and_then(|it| it.strip_prefix("Questions\t"))
+        .and_then(|it| it.parse().ok());
     count.ok_or_else(|| io::Error::other("the script did not run to its end"))
 }

@@ -94,7 +94,8 @@ impl<'a> Expander<'a> {
 
     fn expand(&mut self, template: &str) -> io::Result<String> {
         // `open` has the offsets in `text` at which the unfinished placeholders start.
-        let (mut text, mut open) = (String::new(), Vec::new());
+        let mut text = String::new();
+        let mut open = Vec::new();
         let mut characters = template.chars().peekable();
         while let Some(character) = characters.next() {
             if character == '$' && characters.next_if_eq(&'{').is_some() {
@@ -106,9 +107,10 @@ impl<'a> Expander<'a> {
                 text.push(character);
             }
         }
-        match open.is_empty() {
-            true => Ok(text),
-            false => Err(invalid("placeholder in", template)),
+        if open.is_empty() {
+            Ok(text)
+        } else {
+            Err(invalid("placeholder in", template))
         }
     }
 }

@@ -37,7 +37,6 @@ pub enum Kind {
     MemoryRows,
     /// A procedure or function.
     Routine,
-    /// A trigger.
     Trigger,
     /// A scheduled event.
     Event,
@@ -75,7 +74,8 @@ pub struct Snapshot(BTreeMap<(Kind, String), Vec<String>>);
 impl Snapshot {
     /// Reads a server that is not being written to.
     pub fn take(server: &Client) -> io::Result<Self> {
-        let (mut names, mut script) = (Vec::new(), SESSION.to_owned());
+        let mut names = Vec::new();
+        let mut script = SESSION.to_owned();
         for row in server.query(&format!("{SESSION}{CATALOG}"))? {
             let invalid = || io::Error::other(format!("unexpected catalog row {row:?}"));
             let [kind, name, statements] = row.split('\t').collect::<Vec<_>>()[..] else {
@@ -164,8 +164,12 @@ fn describe(original: &[String], copy: &[String]) -> String {
         .take_while(|(a, b)| a == b)
         .count();
     let [left, right] = [original, copy].map(|it| it.get(index).map_or("(none)", String::as_str));
-    let equal = left.chars().zip(right.chars()).take_while(|(a, b)| a == b);
-    let equal: String = equal.map(|it| it.0).collect();
+    let equal: String = left
+        .chars()
+        .zip(right.chars())
+        .take_while(|(a, b)| a == b)
+        .map(|it| it.0)
+        .collect();
     let skipped = equal.chars().count().saturating_sub(CONTEXT_CHARACTERS);
     let excerpt = |row: &str| {
         let shown = row.chars().skip(skipped).take(2 * CONTEXT_CHARACTERS);

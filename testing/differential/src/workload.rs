@@ -83,8 +83,8 @@ impl Workload {
             std::thread::scope(|scope| {
                 let mut sessions = Vec::new();
                 for (seed, statements) in batch {
-                    let statements = statements.iter().filter(|it| it.phase == phase);
-                    let statements: Vec<_> = statements.collect();
+                    let statements: Vec<_> =
+                        statements.iter().filter(|it| it.phase == phase).collect();
                     let script = script(&statements);
                     sessions.push((seed, statements, scope.spawn(move || server.run(&script))));
                 }
@@ -164,21 +164,26 @@ impl Report {
         let mut unexpected = self.failures.iter().filter(|(kind, _)| {
             !is_enough || kind == SESSION_KIND || self.successes.get(kind) == Some(&0)
         });
-        let examples = unexpected.by_ref().take(20);
-        let examples: Vec<_> = examples.map(|it| format!("[{}] {}", it.0, it.1)).collect();
-        match is_enough && examples.is_empty() {
-            true => Ok(()),
-            false => Err(io::Error::other(format!(
+        let examples: Vec<_> = unexpected
+            .by_ref()
+            .take(20)
+            .map(|it| format!("[{}] {}", it.0, it.1))
+            .collect();
+        if is_enough && examples.is_empty() {
+            Ok(())
+        } else {
+            Err(io::Error::other(format!(
                 "the workload is incomplete: {self}\n{}",
                 examples.join("\n")
-            ))),
+            )))
         }
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (succeeded, failed) = (self.succeeded(), self.failures.len());
+        let succeeded = self.succeeded();
+        let failed = self.failures.len();
         let kinds = self.successes.len();
         write!(
             formatter,

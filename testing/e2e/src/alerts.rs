@@ -30,7 +30,6 @@ const SECONDS_MAX: u64 = 120;
 /// A Prometheus server and the alerts seen so far.
 #[derive(Debug)]
 pub struct AlertWatcher {
-    /// It.
     pub prometheus: ClusterMonitor<'static>,
     fired: BTreeSet<String>,
     about: MysqlClusterName,

@@ -35,9 +35,7 @@ pub fn chart_directory() -> PathBuf {
 /// A Helm release on the local cluster. Helm runs outside the checkout.
 #[derive(Debug)]
 pub struct HelmRelease {
-    /// The release name.
     pub name: &'static str,
-    /// The release namespace.
     pub namespace: &'static str,
     /// A chart directory or package.
     pub chart: PathBuf,
@@ -86,8 +84,11 @@ impl ClusterFixture {
     /// The Pod UID and mysqld PID of each instance that is not terminating.
     pub fn running_instances(&self) -> BTreeMap<String, i32> {
         let processes = mysqld_processes();
-        let pods = test_bed().pods(&self.name).unwrap().into_iter();
-        let pods = pods.filter(|pod| pod.metadata.deletion_timestamp.is_none());
+        let pods = test_bed()
+            .pods(&self.name)
+            .unwrap()
+            .into_iter()
+            .filter(|pod| pod.metadata.deletion_timestamp.is_none());
         let uids = pods.filter_map(|pod| pod.metadata.uid);
         uids.filter_map(|uid| processes.get(&uid).map(|pid| (uid.clone(), *pid)))
             .collect()

@@ -102,7 +102,6 @@ pub fn install_release(release: Release) {
 /// A MySQLCluster in its own namespace, which is deleted on drop.
 #[derive(Debug)]
 pub struct ClusterFixture {
-    /// The cluster.
     pub name: MysqlClusterName,
     terminal: Mutex<Terminal>,
 }

@@ -39,9 +39,10 @@ impl ClusterFixture {
         let primary = self.wait_until_healthy().primary().map(str::to_owned);
         let schemas: BTreeSet<String> = SCHEMAS.map(str::to_owned).into();
         for (pod, _) in self.pods() {
-            let size = match primary.as_ref() == Some(&pod) {
-                true => replicas,
-                false => former,
+            let size = if primary.as_ref() == Some(&pod) {
+                replicas
+            } else {
+                former
             };
             let peers = (0..size).map(|ordinal| format!("kz_shop-{ordinal}"));
             let accounts: BTreeSet<String> = peers.chain(ACCOUNTS.map(str::to_owned)).collect();

@@ -84,7 +84,6 @@ fn wait_until_no_problems(cluster: &ClusterFixture) -> StatusSnapshot {
 /// The shared cluster and its roles at the start of a test.
 #[derive(Debug)]
 pub struct Topology<'a> {
-    /// The cluster.
     pub cluster: &'a ClusterFixture,
     /// The primary's Pod.
     pub primary: String,

@@ -10,7 +10,8 @@ const NO_SUCH_IMAGE: &str = "localhost/katazuke/no-such:1";
 pub fn create_unhealthy_clusters(test: &str) -> Vec<ClusterFixture> {
     let with = |name: &str, spec: Value| ClusterFixture::create(&format!("{test}-{name}"), &spec);
     let failing = with("failing-over", json!({"replicas": 3}));
-    let (paused, offline) = (with("paused", json!({})), with("offline", json!({})));
+    let paused = with("paused", json!({}));
+    let offline = with("offline", json!({}));
     let lost = with("lost", json!({}));
     let image = with("image", json!({"image": NO_SUCH_IMAGE}));
     let config = with("my-cnf", json!({"config": {"no_such_setting": "1"}}));

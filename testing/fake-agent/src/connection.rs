@@ -55,9 +55,10 @@ impl Connection {
 }
 
 fn ignore_would_block(error: io::Error) -> io::Result<()> {
-    match error.kind() == ErrorKind::WouldBlock {
-        true => Ok(()),
-        false => Err(error),
+    if error.kind() == ErrorKind::WouldBlock {
+        Ok(())
+    } else {
+        Err(error)
     }
 }
 

@@ -42,7 +42,8 @@ impl Fleet {
             let _context = runtime.enter();
             socket.listen(LISTEN_BACKLOG)?
         };
-        let (server, ticker) = (fleet.clone(), fleet.clone());
+        let server = fleet.clone();
+        let ticker = fleet.clone();
         std::thread::spawn(move || runtime.block_on(server.accept(listener)));
         std::thread::spawn(move || {
             loop {

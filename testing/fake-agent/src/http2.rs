@@ -121,7 +121,9 @@ mod tests {
             frame(HEADERS, END_HEADERS | END_STREAM, 1, &[0x82]),
             response(3, &long),
         ];
-        let (mut decoder, mut output, mut requests) = (Decoder::default(), Vec::new(), Vec::new());
+        let mut decoder = Decoder::default();
+        let mut output = Vec::new();
+        let mut requests = Vec::new();
         for byte in input.concat() {
             requests.extend(decoder.receive(&[byte], &mut output));
         }

@@ -95,9 +95,10 @@ impl Instance {
     }
 
     pub(crate) fn send_heartbeat(&mut self, with_progress: bool) {
-        match with_progress && self.has_unsent_progress {
-            true => self.send_state(),
-            false => broadcast(&mut self.watches, &self.heartbeat_line),
+        if with_progress && self.has_unsent_progress {
+            self.send_state();
+        } else {
+            broadcast(&mut self.watches, &self.heartbeat_line);
         }
     }
 

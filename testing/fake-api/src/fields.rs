@@ -26,7 +26,8 @@ const UNMANAGED_METADATA: [&str; 8] = [
 impl ManagedFields {
     /// Records the ownership changes of a create, update or merge patch.
     pub(crate) fn update(&mut self, former: &Value, object: &Value, by: &str) {
-        let (before, after) = (leaf_fields(former), leaf_fields(object));
+        let before = leaf_fields(former);
+        let after = leaf_fields(object);
         let touched = |path: &Path| before.get(path) != after.get(path);
         for owned in self.0.values_mut() {
             owned.retain(|path| !touched(path));
@@ -43,7 +44,8 @@ impl ManagedFields {
         by: &str,
         force: bool,
     ) -> Result<Value, Vec<(String, String)>> {
-        let (present, set) = (leaf_fields(former), leaf_fields(wanted));
+        let present = leaf_fields(former);
+        let set = leaf_fields(wanted);
         let mut conflicts = Vec::new();
         for (path, value) in set
             .iter()

@@ -3,7 +3,6 @@
 //! lag.
 
 #![allow(
-    missing_docs,
     clippy::unwrap_used,
     clippy::panic,
     clippy::missing_panics_doc,
@@ -260,8 +259,9 @@ impl ApiConnection {
 }
 
 fn respond((code, body): &(u16, Value)) -> Response<ResponseBody> {
-    let body = Full::new(Bytes::from(body.to_string()));
-    let body = body.map_err(|never| match never {}).boxed_unsync();
+    let body = Full::new(Bytes::from(body.to_string()))
+        .map_err(|never| match never {})
+        .boxed_unsync();
     Response::builder().status(*code).body(body).unwrap()
 }
 

@@ -167,8 +167,9 @@ pub(crate) fn status(code: u16, reason: &str, message: &str) -> (u16, Value) {
 fn unknown_fields_error(object: &Value, unknown: &[String]) -> (u16, Value) {
     let each = unknown
         .iter()
-        .map(|path| format!("unknown field \"{path}\""));
-    let each = each.collect::<Vec<_>>().join(", ");
+        .map(|path| format!("unknown field \"{path}\""))
+        .collect::<Vec<_>>()
+        .join(", ");
     let quoted = object.to_string();
     let message = format!(
         " \"\" is invalid: patch: Invalid value: {quoted:?}: strict decoding error: {each}"

@@ -84,8 +84,8 @@ impl Store {
     /// Loads a snapshot and resets the history.
     pub fn restore(&mut self, objects: Vec<StoredObject>) {
         for (place, object, owners) in objects {
-            let version = object["metadata"]["resourceVersion"].as_str();
-            let version = version
+            let version = object["metadata"]["resourceVersion"]
+                .as_str()
                 .and_then(|version| version.parse().ok())
                 .unwrap_or(0);
             self.version = self.version.max(version);
@@ -374,7 +374,6 @@ impl Store {
     }
 }
 
-/// The finalizer for foreground deletion.
 pub const FOREGROUND_FINALIZER: &str = "foregroundDeletion";
 
 fn waits_for_dependents(object: &Value) -> bool {

@@ -40,8 +40,9 @@ pub(crate) fn start(api: &FakeApi, server: usize, asked: &ApiRequest) -> Respons
     let since = asked
         .query("resourceVersion")
         .and_then(|version| version.parse().ok());
-    let timeout = asked.query("timeoutSeconds");
-    let timeout = timeout.map_or(1800, |seconds| seconds.parse().unwrap());
+    let timeout = asked
+        .query("timeoutSeconds")
+        .map_or(1800, |seconds| seconds.parse().unwrap());
     let watching = WatchStream {
         deadline: Instant::now() + Duration::from_secs(timeout),
         api: api.clone(),

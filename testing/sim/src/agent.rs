@@ -76,7 +76,8 @@ impl Simulation {
             }
             return;
         }
-        let (words, version) = (order.directive.name(), order.asked.version);
+        let words = order.directive.name();
+        let version = order.asked.version;
         if let Err(why) = self.validate_command(&order) {
             self.trace(|| {
                 format!(
@@ -390,7 +391,8 @@ impl Simulation {
     }
 
     pub(crate) fn start_mysqld(&mut self, id: usize) {
-        let (run, time) = (self.next_id(), self.random_between(600, 2500));
+        let run = self.next_id();
+        let time = self.random_between(600, 2500);
         if let Some(process) = self.process_mut(id) {
             process.mysqld = Mysqld::Starting { run };
         }

@@ -138,7 +138,8 @@ fn with_previous_epoch(offer: &Approval) -> Option<Approval> {
     let Ok(ApprovedAction::Promote { epoch, .. }) = &offer.action else {
         return None;
     };
-    let (now, before) = (format!("epoch={epoch} "), format!("epoch={} ", epoch - 1));
+    let now = format!("epoch={epoch} ");
+    let before = format!("epoch={} ", epoch - 1);
     Some(parse(
         "shop",
         offer.kind,

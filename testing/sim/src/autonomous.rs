@@ -72,10 +72,8 @@ impl Simulation {
         let Some(process) = self.process(id) else {
             return false;
         };
-        let (here, there) = (
-            NetworkEndpoint::Instance(process.ordinal),
-            NetworkEndpoint::Operator(leader),
-        );
+        let here = NetworkEndpoint::Instance(process.ordinal);
+        let there = NetworkEndpoint::Operator(leader);
         let dialled = self.operators[leader]
             .pods
             .get(&process.ordinal)
@@ -141,10 +139,8 @@ impl Simulation {
         else {
             return;
         };
-        let (here, there) = (
-            NetworkEndpoint::Instance(asker),
-            NetworkEndpoint::Instance(to),
-        );
+        let here = NetworkEndpoint::Instance(asker);
+        let there = NetworkEndpoint::Instance(to);
         if !self.is_reachable(here, there) || !self.is_reachable(there, here) {
             return;
         }

@@ -109,7 +109,8 @@ impl Simulation {
         let Some(process) = self.process_mut(id) else {
             return;
         };
-        let (obeyed, asking) = (process.obeyed, process.asking.take());
+        let obeyed = process.obeyed;
+        let asking = process.asking.take();
         if stage == 0 {
             process.round += 1;
         }
@@ -164,7 +165,8 @@ impl Simulation {
         }
         self.connect(id);
         self.receive(id);
-        let (now, count) = (self.now, self.rng.usize(1..8));
+        let now = self.now;
+        let count = self.rng.usize(1..8);
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
@@ -199,10 +201,8 @@ impl Simulation {
         let Some(at) = self.process_of(source.ordinal).filter(|at| *at != id) else {
             return;
         };
-        let (here, there) = (
-            NetworkEndpoint::Instance(ordinal),
-            NetworkEndpoint::Instance(source.ordinal),
-        );
+        let here = NetworkEndpoint::Instance(ordinal);
+        let there = NetworkEndpoint::Instance(source.ordinal);
         if !self.is_reachable(here, there)
             || !self.is_reachable(there, here)
             || self.is_suspended(at)
@@ -257,7 +257,8 @@ impl Simulation {
     fn live_connection(&mut self, id: usize) -> Option<SourceConnection> {
         let server = self.process(id)?.server()?;
         let ordinal = self.process(id)?.ordinal;
-        let (connection, heard) = (server.connection.clone()?, server.heard);
+        let connection = server.connection.clone()?;
+        let heard = server.heard;
         let source = self.processes.get(connection.process)?.ordinal;
         // A locked account's dump thread is killed (fact 22).
         let alive = self
@@ -342,7 +343,8 @@ impl Simulation {
         );
         if connection.acknowledges && linked {
             let delay = self.random_between(1, 30);
-            let (process, run) = (connection.process, connection.run);
+            let process = connection.process;
+            let run = connection.run;
             let ack = Event::Ack {
                 process,
                 run,
@@ -407,7 +409,8 @@ impl Simulation {
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
-        let (uuid, k) = (data.uuid, server.k.unwrap_or(0) as usize);
+        let uuid = data.uuid;
+        let k = server.k.unwrap_or(0) as usize;
         let released = server.release();
         if released.is_empty() {
             return;

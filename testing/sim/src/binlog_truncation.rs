@@ -197,8 +197,10 @@ impl Simulation {
 
     /// Returns the incarnation that the agent reports, including the volume's loss counter.
     pub(crate) fn incarnation(&self, id: usize) -> String {
-        let life = self.process(id).map(|process| process.incarnation.as_str());
-        let life = life.unwrap_or_default();
+        let life = self
+            .process(id)
+            .map(|process| process.incarnation.as_str())
+            .unwrap_or_default();
         let volume = self.volume_of(id).filter(|_| self.owns_volume(id));
         match volume.map_or(0, |volume| volume.noted.losses) {
             0 => life.to_owned(),
@@ -268,8 +270,9 @@ fn check_truncatable(data: &DataDir, kept: &GtidSet) -> Result<(), &'static str>
     if goes != tail || !tail.intersect(&data.relay_log_gtids()).is_empty() {
         return Err("the errant transactions are not at the end of the last binlog");
     }
-    match last.in_use && !last.stopped {
-        true => Ok(()),
-        false => Err("the transactions are already committed"),
+    if last.in_use && !last.stopped {
+        Ok(())
+    } else {
+        Err("the transactions are already committed")
     }
 }

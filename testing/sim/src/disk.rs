@@ -199,8 +199,11 @@ impl DataDir {
 
     /// Returns the binlog position after the first `index` transactions.
     pub(crate) fn position_after(&self, index: usize) -> BinlogCoordinates {
-        let file = self.files.iter().rposition(|file| file.first <= index);
-        let file = file.unwrap_or(0);
+        let file = self
+            .files
+            .iter()
+            .rposition(|file| file.first <= index)
+            .unwrap_or(0);
         let first = self.files.get(file).map_or(0, |file| file.first);
         BinlogCoordinates {
             file: file as u64 + 1,

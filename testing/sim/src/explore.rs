@@ -54,7 +54,6 @@ impl Report {
     }
 }
 
-/// Runs seeds `first..first + count`.
 pub fn run_seeds(first: u64, count: u64, threads: u64) -> Report {
     let threads = threads.max(1);
     let mut report = Report::default();

@@ -26,7 +26,6 @@ const NEVER: u64 = u64::MAX;
 pub struct ExternalCommand {
     /// Version of the record that it rests on.
     pub version: u64,
-    /// Its epoch.
     pub epoch: u64,
     /// Meant for this server.
     pub uuid: Option<Uuid>,
@@ -131,7 +130,6 @@ impl SimulatedCluster {
         self.world.now = self.world.now.max(then);
     }
 
-    /// Returns the time of the next event.
     pub fn next_event_time(&self) -> Option<u64> {
         self.world.queue.first_key_value().map(|(key, _)| key.0)
     }

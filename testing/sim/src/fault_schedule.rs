@@ -53,7 +53,8 @@ impl Simulation {
         for _ in 0..dice.u32(1..5) {
             let any = Ordinal(dice.u32(0..self.config.replicas));
             let victim = dice.bool().then_some(any);
-            let (at, time) = (dice.u64(0..length), dice.u64(500..30_000));
+            let at = dice.u64(0..length);
+            let time = dice.u64(500..30_000);
             self.schedule(at, Event::Fault(Fault::Fence(victim)));
             self.schedule(at + time, Event::Fault(Fault::Unfence));
         }
@@ -65,7 +66,8 @@ impl Simulation {
         for _ in 0..dice.u32(1..4) {
             let any = Ordinal(dice.u32(0..self.config.replicas));
             let victim = dice.bool().then_some(any);
-            let (at, time) = (dice.u64(0..length), dice.u64(3_000..60_000));
+            let at = dice.u64(0..length);
+            let time = dice.u64(3_000..60_000);
             self.schedule(at, Event::Fault(Fault::StartsFail(victim, time)));
         }
     }
@@ -128,11 +130,9 @@ impl Simulation {
 
     fn random_fault(&mut self) -> Fault {
         let any = Ordinal(self.rng.u32(0..self.config.replicas));
-        let (victim, time, way) = (
-            self.random_target(),
-            self.random_duration(),
-            self.random_direction(),
-        );
+        let victim = self.random_target();
+        let time = self.random_duration();
+        let way = self.random_direction();
         let operator = self.rng.usize(0..2);
         match self.rng.u32(0..100) {
             0..14 => Fault::KillMysqld(victim),
@@ -156,7 +156,7 @@ impl Simulation {
             92 => Fault::FillDisk(victim, time),
             93..95 => Fault::ChangeDurability,
             _ if self.config.replicas == 1 => Fault::KillMysqld(victim),
-            _ => Fault::Switchover(victim.filter(|_| time % 2 == 0)),
+            _ => Fault::Switchover(victim.filter(|_| time.is_multiple_of(2))),
         }
     }
 }

@@ -156,7 +156,8 @@ impl Simulation {
     /// Sequences for three instances that each exercise a single safety rule.
     fn mutant_sequence(&mut self, number: u32, primary: Ordinal) -> Vec<(u64, Fault)> {
         let after = |by: u32| Ordinal((primary.0 + by) % self.config.replicas);
-        let (one, other) = (after(1), after(2));
+        let one = after(1);
+        let other = after(2);
         let time = self.random_between(15_000, 30_000);
         let soon = self.random_between(400, 3_000);
         let cut = |of: Ordinal| Fault::CutLink(Some(of), primary, Direction::Both, time);

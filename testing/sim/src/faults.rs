@@ -232,10 +232,8 @@ impl Simulation {
         for one in here {
             self.cut_from_operators(Some(one), Direction::Both, time);
             for other in &there {
-                let (one, other) = (
-                    NetworkEndpoint::Instance(one),
-                    NetworkEndpoint::Instance(*other),
-                );
+                let one = NetworkEndpoint::Instance(one);
+                let other = NetworkEndpoint::Instance(*other);
                 self.cut_link(one, other, Direction::Both, time);
             }
         }

@@ -84,7 +84,8 @@ impl Simulation {
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
-        let (executed, uuid) = (server.executed(data), data.uuid);
+        let executed = server.executed(data);
+        let uuid = data.uuid;
         let lost = self.acknowledged.subtract(&executed);
         let vanished = self.read.subtract(&executed);
         self.trace(|| {
@@ -233,9 +234,10 @@ impl Simulation {
         let now = self.api.record.clone();
         // One that was rebuilt leaves room for versions that were lost (R4).
         let rebuilt = now.adopted.is_none() && next.adopted == Some(next.version);
-        let follows = match rebuilt {
-            true => next.version > now.version,
-            false => next.version == now.version + 1,
+        let follows = if rebuilt {
+            next.version > now.version
+        } else {
+            next.version == now.version + 1
         };
         if !follows || next.epoch < now.epoch {
             self.report_violation(
@@ -289,12 +291,11 @@ impl Simulation {
             return;
         }
         let acknowledged = self.acknowledged.clone();
-        match now.primary == next.primary {
-            true => {
-                let open = acknowledged.subtract(&next.watermark);
-                self.check_replicated(next, &open, next.k as usize);
-            }
-            false => self.check_replicated(next, &acknowledged, next.ackers.len()),
+        if now.primary == next.primary {
+            let open = acknowledged.subtract(&next.watermark);
+            self.check_replicated(next, &open, next.k as usize);
+        } else {
+            self.check_replicated(next, &acknowledged, next.ackers.len());
         }
         self.check_ack_count_increase(&now, next);
     }

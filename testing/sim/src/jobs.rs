@@ -20,7 +20,8 @@ impl Simulation {
         if process.job.as_ref().is_none_or(|job| job.number != number) {
             return;
         }
-        let (ordinal, again) = (process.ordinal, self.random_between(300, 1200));
+        let ordinal = process.ordinal;
+        let again = self.random_between(300, 1200);
         match work {
             JobState::Initialize => {
                 let fresh = self.fresh_uuid();

@@ -49,7 +49,8 @@ impl Simulation {
             .map(|process| process.incarnation.clone())
             .filter(|_| !new);
         if !self.is_node_up(ordinal) {
-            let (uid, time) = (uid.to_owned(), 500);
+            let uid = uid.to_owned();
+            let time = 500;
             self.schedule(time, Event::PodStarts { ordinal, uid });
             return;
         }
@@ -93,7 +94,8 @@ impl Simulation {
         let Some(process) = self.process(id) else {
             return;
         };
-        let (ordinal, uid) = (process.ordinal, process.pod.clone());
+        let ordinal = process.ordinal;
+        let uid = process.pod.clone();
         self.kill_process(id);
         if self
             .api
@@ -115,15 +117,16 @@ impl Simulation {
         self.trace(|| format!("Pod of shop-{ordinal} is force-deleted"));
         if let Some(process) = pod.process {
             let time = self.random_between(0, 6_000);
-            match self.rng.bool() {
-                true => self.schedule(time, Event::KillProcess(process)),
-                false => self.schedule(
+            if self.rng.bool() {
+                self.schedule(time, Event::KillProcess(process));
+            } else {
+                self.schedule(
                     50,
                     Event::Terminating {
                         process,
                         since: self.now,
                     },
-                ),
+                );
             }
         }
     }

@@ -87,8 +87,8 @@ impl Simulation {
                 problem_reason: None,
             }),
         };
-        let pvc = match self.api.claims.contains(&(ordinal, wanted)) {
-            true => Seen::Present(Pvc {
+        let pvc = if self.api.claims.contains(&(ordinal, wanted)) {
+            Seen::Present(Pvc {
                 uid: format!("c{ordinal}-{wanted}"),
                 generation: wanted,
                 served: true,
@@ -97,8 +97,9 @@ impl Simulation {
                 retained: self.config.replicas <= ordinal.0,
                 marked: self.config.replicas <= ordinal.0,
                 deleting: false,
-            }),
-            false => Seen::Absent,
+            })
+        } else {
+            Seen::Absent
         };
         let rejection = mind
             .refusals

@@ -356,7 +356,8 @@ impl Simulation {
         action: Action,
         basis: ActionContext,
     ) {
-        let (now, mind) = (self.now, &self.operators[operator]);
+        let now = self.now;
+        let mind = &self.operators[operator];
         if mind.life != life {
             return;
         }
@@ -464,8 +465,10 @@ impl Simulation {
 
     /// Updates the Pod only if its UID matches this operator's cache.
     fn set_role_label(&mut self, operator: usize, of: Ordinal, role: Option<Role>) {
-        let known = self.operators[operator].pods.get(&of);
-        let known = known.map(|pod| pod.uid.clone());
+        let known = self.operators[operator]
+            .pods
+            .get(&of)
+            .map(|pod| pod.uid.clone());
         if self.is_api_available()
             && let Some(pod) = self.api.pods.get_mut(&of)
             && Some(&pod.uid) == known.as_ref()

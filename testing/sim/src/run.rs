@@ -44,7 +44,6 @@ impl RunVerdict {
 /// A seed and optional overrides of what it generates.
 #[derive(Debug, Clone, Default)]
 pub struct RunConfig {
-    /// The seed.
     pub seed: u64,
     /// So many instances, whatever the seed says.
     pub replicas: Option<u32>,
@@ -78,9 +77,7 @@ impl RunConfig {
 /// The result of one run.
 #[derive(Debug, Clone)]
 pub struct RunOutcome {
-    /// The seed.
     pub seed: u64,
-    /// Its end.
     pub end: RunVerdict,
     /// How many faults the seed draws.
     pub faults: usize,
@@ -94,7 +91,6 @@ pub struct RunOutcome {
     pub trace: Vec<String>,
 }
 
-/// Runs a seed.
 pub fn run(seed: u64) -> RunOutcome {
     RunConfig::from_seed(seed).run()
 }
@@ -251,8 +247,11 @@ fn bootstrap_failure(world: &Simulation) -> RunVerdict {
 fn run_until_stable(world: &mut Simulation, until: u64, quiet: u64) -> bool {
     let began = world.now;
     while world.violation.is_none() && world.step(until) {
-        let since = world.last.as_ref().and_then(|last| last.settled_since);
-        let since = since.map(|since| since.max(began));
+        let since = world
+            .last
+            .as_ref()
+            .and_then(|last| last.settled_since)
+            .map(|since| since.max(began));
         let settled = since.is_some_and(|since| world.now.saturating_sub(since) > quiet);
         let healthy = world
             .last
@@ -271,9 +270,10 @@ fn unrecovered_verdict(world: &Simulation) -> RunVerdict {
         return RunVerdict::Violated("L1 Recovers: the operator never reconciled".to_owned());
     };
     let words = format!("{:?}: {}", last.situation, last.why);
-    match is_explained_by_faults(world, last.situation) {
-        true => RunVerdict::Unrecovered(words),
-        false => RunVerdict::Violated(format!("L1 Recovers: {words}")),
+    if is_explained_by_faults(world, last.situation) {
+        RunVerdict::Unrecovered(words)
+    } else {
+        RunVerdict::Violated(format!("L1 Recovers: {words}"))
     }
 }
 

@@ -32,7 +32,6 @@ pub struct SearchResult {
     pub seeds: u64,
     /// Violations of invariants that do not count here, each with its first seed.
     pub others: Vec<(u64, String)>,
-    /// The counterexample.
     pub caught: Option<Counterexample>,
 }
 

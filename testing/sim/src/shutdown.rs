@@ -33,9 +33,10 @@ impl Simulation {
             AfterFreeze::Nothing => {}
             AfterFreeze::Answer(asked) => self.reply_to_freeze(id, &asked, may),
             AfterFreeze::Shutdown(asked) => {
-                match may {
-                    true => self.shut_down(id),
-                    false => self.kill_mysqld(id),
+                if may {
+                    self.shut_down(id);
+                } else {
+                    self.kill_mysqld(id);
                 }
                 if let Some(asked) = asked {
                     self.mark_applied(id, asked.version);
@@ -70,7 +71,8 @@ impl Simulation {
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
-        let (uuid, serving) = (data.uuid, server.serving);
+        let uuid = data.uuid;
+        let serving = server.serving;
         let waiting: Vec<_> = server.waiting.drain(..).collect();
         if let Some(file) = data.files.last_mut() {
             file.stopped = true;

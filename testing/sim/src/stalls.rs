@@ -30,9 +30,10 @@ impl Simulation {
     }
 
     pub(crate) fn disk_space(&self, id: usize) -> DiskSpace {
-        match self.is_disk_full(id) {
-            true => DiskSpace::Full,
-            false => DiskSpace::Sufficient,
+        if self.is_disk_full(id) {
+            DiskSpace::Full
+        } else {
+            DiskSpace::Sufficient
         }
     }
 }

@@ -11,12 +11,12 @@ impl Simulation {
     /// Returns the state that an agent currently reports.
     pub(crate) fn agent_state(&self, id: usize) -> Option<Agent> {
         let process = self.process(id)?;
-        let noted = match self.owns_volume(id) {
-            true => self
-                .volume_of(id)
+        let noted = if self.owns_volume(id) {
+            self.volume_of(id)
                 .map(|volume| volume.noted.clone())
-                .unwrap_or_default(),
-            false => AgentRecord::default(),
+                .unwrap_or_default()
+        } else {
+            AgentRecord::default()
         };
         let server = process.server();
         let follows = self.data_of(id).is_some_and(|data| data.source.is_some());
@@ -76,7 +76,8 @@ impl Simulation {
         let Some(process) = self.process(id) else {
             return;
         };
-        let (ordinal, pod) = (process.ordinal, process.pod.clone());
+        let ordinal = process.ordinal;
+        let pod = process.pod.clone();
         for operator in 0..2 {
             if !self.is_reachable(
                 NetworkEndpoint::Instance(ordinal),

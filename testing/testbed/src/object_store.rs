@@ -15,7 +15,6 @@ use crate::host::{HostError, Progress, conda_environment, read, run_with_stdin, 
 pub const BUCKET: &str = "backups";
 /// The access key ID of the only account.
 pub const ACCESS_KEY_ID: &str = "katazuke-test";
-/// Its secret access key.
 pub const SECRET_ACCESS_KEY: &str = "katazuke-test-secret";
 
 const PACKAGE: &str = "seaweedfs=4.18";
@@ -26,13 +25,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The store could not be started.
 #[derive(Debug, thiserror::Error)]
 pub enum ObjectStoreError {
-    /// SeaweedFS could not be installed or started.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// Its directory or log could not be created.
     #[error("failed to create the files of SeaweedFS")]
     Io(#[from] std::io::Error),
-    /// It did not create the bucket in time.
     #[error("SeaweedFS was not ready after {READY_TIMEOUT_SECONDS} s: {0}")]
     NotReady(String),
 }

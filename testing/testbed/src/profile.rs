@@ -76,8 +76,9 @@ impl Profile {
         if self == Self::Default {
             return json!({});
         }
-        let config = self.config().iter();
-        let config: Map<_, _> = config
+        let config: Map<_, _> = self
+            .config()
+            .iter()
             .map(|(name, value)| ((*name).to_owned(), json!(value)))
             .collect();
         json!({

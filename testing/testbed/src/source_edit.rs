@@ -30,7 +30,8 @@ impl SourceEdit {
         };
         let first = place.first().map_or(0, |(at, _)| *at);
         let last = place.last().map_or(0, |(at, c)| at + c.len_utf8());
-        let (before, after) = (&text[..first], &text[last..]);
+        let before = &text[..first];
+        let after = &text[last..];
         Ok(format!("{before}{}{after}", self.put.trim_end()))
     }
 }

@@ -24,8 +24,9 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
         .env("KATAZUKE_CRASHES", calls.as_deref().unwrap_or("all"))
         .env("KATAZUKE_STORMS", format!("0..{}", arguments.storms))
         .status()?;
-    match status.success() {
-        true => Ok(ExitCode::SUCCESS),
-        false => Ok(ExitCode::FAILURE),
+    if status.success() {
+        Ok(ExitCode::SUCCESS)
+    } else {
+        Ok(ExitCode::FAILURE)
     }
 }

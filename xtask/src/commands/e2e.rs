@@ -49,9 +49,10 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
         save_results(&reports)?;
     }
     let all_passed = !reports.is_empty() && reports.iter().all(|report| report.result.is_ok());
-    Ok(match all_passed {
-        true => ExitCode::SUCCESS,
-        false => ExitCode::FAILURE,
+    Ok(if all_passed {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
     })
 }
 

@@ -31,8 +31,9 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
         println!("{note}");
     }
     println!("each counterexample is in target/mutants/<mutant>.txt");
-    match all_caught(&lines) {
-        true => Ok(ExitCode::SUCCESS),
-        false => Ok(ExitCode::FAILURE),
+    if all_caught(&lines) {
+        Ok(ExitCode::SUCCESS)
+    } else {
+        Ok(ExitCode::FAILURE)
     }
 }

@@ -28,9 +28,10 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
         return Err(why.into());
     }
     let all_passed = !rounds.is_empty() && rounds.iter().all(|round| round.result.is_ok());
-    Ok(match all_passed {
-        true => ExitCode::SUCCESS,
-        false => ExitCode::FAILURE,
+    Ok(if all_passed {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
     })
 }
 

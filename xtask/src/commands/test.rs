@@ -29,8 +29,9 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     };
     let reports = run_tiers(&arguments.tiers, scope, arguments.mysql)?;
     println!("\n{}", table(&reports));
-    Ok(match all_passed(&reports) {
-        true => ExitCode::SUCCESS,
-        false => ExitCode::FAILURE,
+    Ok(if all_passed(&reports) {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
     })
 }

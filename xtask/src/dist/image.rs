@@ -150,7 +150,9 @@ fn has_interpreter(start: &[u8]) -> bool {
             .rev()
             .fold(0, |sum, &byte| sum << 8 | usize::from(byte))
     };
-    let (offset, size, count) = (number(0x20, 4), number(0x36, 2), number(0x38, 2));
+    let offset = number(0x20, 4);
+    let size = number(0x36, 2);
+    let count = number(0x38, 2);
     (0..count).any(|index| number(offset + index * size, 4) == PT_INTERP)
 }
 
@@ -168,7 +170,8 @@ impl Blobs<'_> {
     }
 
     fn add_file(&mut self, media_type: &str, path: &Path) -> Result<Value, DistError> {
-        let (digest, size) = (sha256(path)?, path.metadata()?.len());
+        let digest = sha256(path)?;
+        let size = path.metadata()?.len();
         let descriptor =
             json!({"mediaType": media_type, "digest": format!("sha256:{digest}"), "size": size});
         let stored = self.folder.join(&digest);

@@ -38,8 +38,10 @@ fn add_tree(archive: &mut Archive, name: &str, path: &Path) -> std::io::Result<(
     if !path.is_dir() {
         return archive.add_file(name, 0o644, path);
     }
-    let entries = path.read_dir()?.map(|entry| Ok(entry?.path()));
-    let mut entries = entries.collect::<std::io::Result<Vec<_>>>()?;
+    let mut entries = path
+        .read_dir()?
+        .map(|entry| Ok(entry?.path()))
+        .collect::<std::io::Result<Vec<_>>>()?;
     entries.sort();
     for entry in entries {
         add_tree(archive, &format!("{name}/{}", file_name(&entry)), &entry)?;

@@ -46,34 +46,25 @@ pub struct Options {
 /// The artifacts could not be built.
 #[derive(Debug, thiserror::Error)]
 pub enum DistError {
-    /// A command or file operation failed.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// Cargo failed.
     #[error("failed to compile the binaries")]
     Build(#[from] ImageError),
-    /// An archive or temporary file could not be written.
     #[error("failed to write an archive")]
     Archive(#[from] std::io::Error),
-    /// A manifest could not be serialized.
     #[error("failed to serialize an object as JSON")]
     Json(#[from] serde_json::Error),
-    /// A manifest could not be serialized.
     #[error("failed to write an object as YAML")]
     Yaml(#[from] serde_yaml_ng::Error),
-    /// No target was requested, and this machine's is not supported.
     #[error("{0}")]
     UnsupportedHost(String),
-    /// Two targets have the same operating system and architecture.
     #[error("more than one --target is for {0}; select one of them")]
     DuplicatePlatform(String),
-    /// The server binary needs a dynamic loader.
     #[error(
         "{0} is dynamically linked and cannot run in the image; unset RUSTFLAGS, which overrides \
          .cargo/config.toml"
     )]
     DynamicallyLinked(PathBuf),
-    /// The chart's default values lack a line that names the image.
     #[error("the chart's values.yaml has no line that starts with `{0}`")]
     MissingValue(&'static str),
 }
@@ -86,7 +77,8 @@ pub fn build(options: &Options) -> Result<Vec<PathBuf>, DistError> {
     create_folder(&output)?;
     let scratch = tempfile::tempdir_in(&output)?;
 
-    let (mut servers, mut plugins) = (Vec::new(), Vec::new());
+    let mut servers = Vec::new();
+    let mut plugins = Vec::new();
     for target in &targets {
         let folder = compile(target, options, scratch.path())?;
         if target.is_linux() {
@@ -129,9 +121,10 @@ pub fn build(options: &Options) -> Result<Vec<PathBuf>, DistError> {
 
 /// Returns the directory with the target's binaries.
 fn compile(target: &Target, options: &Options, scratch: &Path) -> Result<PathBuf, DistError> {
-    let programs: &[&str] = match target.is_linux() {
-        true => &[SERVER, PLUGIN],
-        false => &[PLUGIN],
+    let programs: &[&str] = if target.is_linux() {
+        &[SERVER, PLUGIN]
+    } else {
+        &[PLUGIN]
     };
     let mut cargo = cargo_command();
     cargo.current_dir(project_root());

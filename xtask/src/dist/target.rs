@@ -75,7 +75,8 @@ mod tests {
             let targets: Vec<Target> = tuples.iter().map(|it| it.parse().unwrap()).collect();
             distinct(&targets).map(|all| all.iter().map(Target::platform).collect::<Vec<_>>())
         };
-        let (gnu, musl) = ("aarch64-unknown-linux-gnu", "aarch64-unknown-linux-musl");
+        let gnu = "aarch64-unknown-linux-gnu";
+        let musl = "aarch64-unknown-linux-musl";
         let found = platforms(&[gnu, "x86_64-apple-darwin", gnu]).unwrap();
         assert_eq!(found, ["darwin-amd64", "linux-arm64"]);
         assert!(matches!(

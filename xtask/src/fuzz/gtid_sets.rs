@@ -51,8 +51,9 @@ pub(super) fn check_input(input: &[u8], other: &[u8]) -> Result<String, String> 
             return Ok(format!("{:?}", error.expected));
         }
     };
-    let other = String::from_utf8_lossy(other).parse::<GtidSet>();
-    let other = other.unwrap_or_default();
+    let other = String::from_utf8_lossy(other)
+        .parse::<GtidSet>()
+        .unwrap_or_default();
     check_round_trips(&set)?;
     check_set_laws(&set, &other)?;
     check_set_laws(&other, &set)?;
@@ -66,9 +67,10 @@ pub(super) fn check_input(input: &[u8], other: &[u8]) -> Result<String, String> 
 }
 
 fn check_property(what: &str, holds: bool) -> Result<(), String> {
-    match holds {
-        true => Ok(()),
-        false => Err(format!("property violated: {what}")),
+    if holds {
+        Ok(())
+    } else {
+        Err(format!("property violated: {what}"))
     }
 }
 
@@ -80,8 +82,9 @@ fn check_round_trips(set: &GtidSet) -> Result<(), String> {
     )?;
     let lines = read(format!("{set:#}"));
     check_property("multi-line text round trip", lines.as_ref() == Some(set))?;
-    let json = serde_json::to_string(set).ok();
-    let json = json.and_then(|json| serde_json::from_str::<GtidSet>(&json).ok());
+    let json = serde_json::to_string(set)
+        .ok()
+        .and_then(|json| serde_json::from_str::<GtidSet>(&json).ok());
     check_property("JSON round trip", json.as_ref() == Some(set))?;
     check_property(
         "is_empty agrees with count",
@@ -90,7 +93,9 @@ fn check_round_trips(set: &GtidSet) -> Result<(), String> {
 }
 
 fn check_set_laws(a: &GtidSet, b: &GtidSet) -> Result<(), String> {
-    let (union, common, rest) = (a.union(b), a.intersect(b), a.subtract(b));
+    let union = a.union(b);
+    let common = a.intersect(b);
+    let rest = a.subtract(b);
     check_property("a ∪ b ⊇ a", union.contains(a))?;
     check_property("a ∪ b = b ∪ a", union == b.union(a))?;
     check_property("a ⊇ a ∩ b", a.contains(&common) && b.contains(&common))?;

@@ -44,8 +44,8 @@ pub fn fuzz_gtid_sets(seconds: u64, seed: u64) -> FuzzReport {
         let input = mutator.next(&corpus);
         let other = mutator.pick(&corpus);
         fuzzed.inputs += 1;
-        let tried = catch_unwind(|| gtid_sets::check_input(&input, &other));
-        let tried = tried.unwrap_or_else(|_| Err("the fuzz target panicked".to_owned()));
+        let tried = catch_unwind(|| gtid_sets::check_input(&input, &other))
+            .unwrap_or_else(|_| Err("the fuzz target panicked".to_owned()));
         match tried {
             Err(why) => {
                 fuzzed.broken = Some((input, why));

@@ -30,14 +30,16 @@ pub(super) fn files() -> Result<Vec<GeneratedFile>, GenerateError> {
     )?];
     for InstallFile { name, documents } in manifests::install(KATAZUKE)? {
         // Helm creates the namespace but must not delete it.
-        let objects = documents.into_iter().filter(|it| it["kind"] != "Namespace");
-        let objects: Vec<_> = objects.map(|it| (conditions(&it), it)).collect();
+        let objects: Vec<_> = documents
+            .into_iter()
+            .filter(|it| it["kind"] != "Namespace")
+            .map(|it| (conditions(&it), it))
+            .collect();
         if !objects.is_empty() {
             files.push(template(name, objects, ".Values.operator")?);
         }
     }
-    let rbac = manifests::watch_namespace_rbac(&action("toJson .Values.watchNamespace"))?;
-    let rbac = rbac
+    let rbac = manifests::watch_namespace_rbac(&action("toJson .Values.watchNamespace"))?
         .into_iter()
         .map(|it| (vec![WATCH_NAMESPACE.to_owned()], it));
     files.push(template("21-watch-namespace.yaml", rbac.collect(), "")?);
@@ -110,8 +112,10 @@ fn monitoring_objects() -> Result<Vec<Conditional>, GenerateError> {
     objects.push((vec![condition], monitoring::rule_object()?));
     for (_, object) in &mut objects {
         let labels = &mut object["metadata"]["labels"];
-        let pairs = labels.as_object().into_iter().flatten();
-        let pairs: Vec<_> = pairs
+        let pairs: Vec<_> = labels
+            .as_object()
+            .into_iter()
+            .flatten()
             .map(|(key, value)| format!(r#""{key}" {value}"#))
             .collect();
         let pairs = pairs.join(" ");

@@ -17,21 +17,14 @@ pub(crate) use chart::is_cluster_resource;
 /// A file could not be generated.
 #[derive(Debug, thiserror::Error)]
 pub enum GenerateError {
-    /// An object could not be written as YAML.
     #[error("failed to write an object as YAML")]
     Yaml(#[from] serde_yaml_ng::Error),
-    /// An object could not be described.
     #[error("failed to serialize an object as JSON")]
     Json(#[from] serde_json::Error),
-    /// A file could not be written.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// A generated directory contains a file that no generator produces.
     #[error("unexpected file {path} in a generated directory; move or delete it")]
-    UnexpectedFile {
-        /// Which.
-        path: PathBuf,
-    },
+    UnexpectedFile { path: PathBuf },
 }
 
 /// Optional manifests. `kubectl apply -f deploy` skips subdirectories.
@@ -98,8 +91,10 @@ pub fn files() -> Result<Vec<GeneratedFile>, GenerateError> {
 
 /// Renders objects as a multi-document YAML file.
 fn manifest_file(path: &Path, documents: &[Value]) -> Result<GeneratedFile, GenerateError> {
-    let documents = documents.iter().map(serde_yaml_ng::to_string);
-    let documents: Vec<String> = documents.collect::<Result<_, _>>()?;
+    let documents: Vec<String> = documents
+        .iter()
+        .map(serde_yaml_ng::to_string)
+        .collect::<Result<_, _>>()?;
     Ok(GeneratedFile {
         path: path.to_path_buf(),
         text: format!("{HEADER}{}", documents.join("---\n")),

@@ -57,7 +57,8 @@ fn write_field_rows(schema: &JSONSchemaProps, path: &str, page: &mut String) {
             .as_ref()
             .map_or("–".to_owned(), |value| format!("`{}`", value.0));
         let about = field.description.as_deref().unwrap_or_default();
-        let (kind, about) = (type_name(field), escape_cell(about));
+        let kind = type_name(field);
+        let about = escape_cell(about);
         let _ = writeln!(
             page,
             "| `{path}` | {kind} | {} | {about} |",

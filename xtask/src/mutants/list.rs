@@ -41,17 +41,10 @@ pub struct Mutant {
 /// The mutant list is invalid.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum MutantListError {
-    /// It is not what it should be.
     #[error("failed to parse {MUTANTS_FILE}: {0}")]
     Syntax(String),
-    /// A name that stands there twice, or an edit that changes nothing.
     #[error("{MUTANTS_FILE}: mutant `{name}`: {what}")]
-    Mutant {
-        /// Which.
-        name: String,
-        /// What is wrong, in a sentence.
-        what: String,
-    },
+    Mutant { name: String, what: String },
 }
 
 /// Reads the list.

@@ -17,24 +17,17 @@ use workspace::ScratchWorkspace;
 /// The mutants could not be run.
 #[derive(Debug, thiserror::Error)]
 pub enum MutantsError {
-    /// The list is wrong.
     #[error(transparent)]
     List(#[from] MutantListError),
-    /// A program or a file.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// A name that is not on the list.
     #[error("there is no mutant `{0}` in {MUTANTS_FILE}")]
     Unknown(String),
-    /// The copy.
     #[error("failed to copy to {path}")]
     Copy {
-        /// Where to.
         path: PathBuf,
-        /// The underlying error.
         source: std::io::Error,
     },
-    /// cargo built and named no program.
     #[error("cargo did not report the path of the `hunt` binary")]
     NoProgram,
 }
@@ -42,7 +35,6 @@ pub enum MutantsError {
 /// The result and duration of one mutant.
 #[derive(Debug, Clone)]
 pub struct MutantReport {
-    /// The mutant.
     pub mutant: Mutant,
     /// What became of it.
     pub verdict: MutantOutcome,
@@ -184,9 +176,10 @@ fn note(line: &MutantReport) -> Option<String> {
             "{name}: caught although marked as `missed`; remove that field"
         )),
         (MutantOutcome::Missed { seeds, others }, None) => {
-            let others = match others.is_empty() {
-                true => String::new(),
-                false => format!(" (ignored violations: {})", others.join(", ")),
+            let others = if others.is_empty() {
+                String::new()
+            } else {
+                format!(" (ignored violations: {})", others.join(", "))
             };
             Some(format!(
                 "{name}: MISSED by {seeds} seeds{others}: {}",

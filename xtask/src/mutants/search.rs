@@ -87,7 +87,8 @@ impl MutantOutcome {
                 ]
             }
             MutantOutcome::Spurious(seed) => {
-                let (by, seed) = ("SPURIOUS".to_owned(), seed.to_string());
+                let by = "SPURIOUS".to_owned();
+                let seed = seed.to_string();
                 [by, seed, String::new(), String::new(), String::new()]
             }
         }

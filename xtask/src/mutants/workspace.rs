@@ -54,10 +54,7 @@ impl ScratchWorkspace {
     fn write_if_changed(&self, file: &str, text: &str) -> Result<(), MutantsError> {
         let to = self.tree().join(file);
         let same = std::fs::read_to_string(&to).is_ok_and(|there| there == text);
-        match same {
-            true => Ok(()),
-            false => Ok(write(&to, text)?),
-        }
+        if same { Ok(()) } else { Ok(write(&to, text)?) }
     }
 
     /// Reverts the previous mutant and applies this one.
@@ -153,9 +150,10 @@ fn list_files_recursively(folder: &Path) -> Result<Vec<PathBuf>, MutantsError> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(folder).map_err(failed)? {
         let path = entry.map_err(failed)?.path();
-        match path.is_dir() {
-            true => files.extend(list_files_recursively(&path)?),
-            false => files.push(path),
+        if path.is_dir() {
+            files.extend(list_files_recursively(&path)?);
+        } else {
+            files.push(path);
         }
     }
     files.sort();

@@ -55,35 +55,18 @@ pub(super) enum Fixture {
 /// Why a step failed.
 #[derive(Debug, thiserror::Error)]
 pub enum StepError {
-    /// The command exited with an error.
     #[error("`{command}` failed ({status})")]
-    Failed {
-        /// The command line.
-        command: String,
-        /// Its exit status.
-        status: ExitStatus,
-    },
-    /// The command reached its time limit.
+    Failed { command: String, status: ExitStatus },
     #[error("`{command}` did not finish within {minutes} minutes and was killed")]
-    TimedOut {
-        /// The command line.
-        command: String,
-        /// The limit.
-        minutes: u64,
-    },
-    /// A selected test was renamed or removed.
+    TimedOut { command: String, minutes: u64 },
     #[error("no test matches `{0}`; update xtask/src/tests/plan.rs")]
     UnmatchedFilter(&'static str),
-    /// A process could not be located or awaited.
     #[error("failed to run the step: {0}")]
     Process(#[from] std::io::Error),
-    /// The MySQL image could not be built.
     #[error("failed to prepare the MySQL image: {0}")]
     Image(#[from] ImageError),
-    /// The local cluster could not be removed.
     #[error("failed to take the local cluster down: {0}")]
     Cluster(#[from] ClusterError),
-    /// A program or file is unavailable.
     #[error(transparent)]
     Host(#[from] HostError),
 }

@@ -52,16 +52,12 @@ impl std::fmt::Display for Finding {
 /// The checks could not be run.
 #[derive(Debug, thiserror::Error)]
 pub enum TidyError {
-    /// The tree could not be read.
     #[error("failed to read the tree")]
     Tree(#[from] TreeError),
-    /// The dependency table could not be read.
     #[error("failed to read the dependency table of ARCHITECTURE.md")]
     Table(#[from] TableError),
-    /// A generated file could not be made.
     #[error("failed to check the generated files")]
     Generate(#[from] crate::generate::GenerateError),
-    /// Cargo did not answer.
     #[error("`cargo metadata` failed")]
     Metadata(#[from] cargo_metadata::Error),
 }

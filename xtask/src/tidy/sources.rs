@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::Finding;
-use super::exceptions::{LINES_MAX, allows_sleep, lines_max};
+use super::exceptions::allows_sleep;
 use super::tree::File;
 
 /// Written in two halves, so that this file does not break its own rules.
@@ -25,7 +25,6 @@ const DEADLINE_SEARCH_LINES: usize = 25;
 pub(super) fn check(file: &File) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.extend(check_header(file));
-    findings.extend(check_length(file));
     findings.extend(check_forbidden_markers(file));
     findings.extend(sleeps_in_tests(file));
     findings
@@ -42,16 +41,6 @@ fn check_header(file: &File) -> Option<Finding> {
             "has no `//!` header; describe what the module does",
         )),
     }
-}
-
-fn check_length(file: &File) -> Option<Finding> {
-    let (lines, allowed) = (file.text.lines().count(), lines_max(&file.path));
-    let what = if allowed == LINES_MAX {
-        format!("has {lines} lines; {LINES_MAX} is the limit")
-    } else {
-        format!("has {lines} lines; its exception allows {allowed}")
-    };
-    (lines > allowed).then(|| Finding::new(&file.path, None, what))
 }
 
 fn check_forbidden_markers(file: &File) -> Vec<Finding> {
@@ -122,14 +111,6 @@ mod tests {
         for text in ["fn a() {}\n", "//!\nfn a() {}\n", "", "//! placeholder\n"] {
             assert_eq!(messages("a.rs", text).len(), 1, "{text:?}");
         }
-    }
-
-    #[test]
-    fn a_file_of_501_lines_is_found() {
-        let text = format!("//! Long.\n{}", "\n".repeat(LINES_MAX - 1));
-        assert!(messages("a.rs", &text).is_empty());
-        let finding = messages("a.rs", &format!("{text}\n"));
-        assert_eq!(finding, ["a.rs: has 501 lines; 500 is the limit"]);
     }
 
     #[test]

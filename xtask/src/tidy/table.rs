@@ -40,23 +40,12 @@ pub struct DependencyRule {
 /// The table is missing or malformed.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TableError {
-    /// No table begins with the right heading.
     #[error("no table whose first column is `{FIRST_COLUMN}`")]
     Missing,
-    /// A row has too few or too many cells.
     #[error("the row `{row}` has {cells} cells instead of {COLUMNS}")]
-    CellCount {
-        /// The row.
-        row: String,
-        /// How many it has.
-        cells: usize,
-    },
-    /// The first cell has no name in backticks.
+    CellCount { row: String, cells: usize },
     #[error("the row `{row}` names no crate in backticks")]
-    MissingName {
-        /// The row.
-        row: String,
-    },
+    MissingName { row: String },
 }
 
 /// The rows of the first table whose first column is "crate".

@@ -40,26 +40,13 @@ impl File {
 /// The source tree could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum TreeError {
-    /// git did not list it.
     #[error("`git ls-files` failed in {root}: {said}")]
-    Git {
-        /// Where.
-        root: PathBuf,
-        /// What git said.
-        said: String,
-    },
-    /// A file that must be there is not.
+    Git { root: PathBuf, said: String },
     #[error("{path} is missing")]
-    Missing {
-        /// Which.
-        path: PathBuf,
-    },
-    /// A listed file could not be read.
+    Missing { path: PathBuf },
     #[error("failed to read {path}")]
     Read {
-        /// Which.
         path: PathBuf,
-        /// The underlying error.
         source: std::io::Error,
     },
 }

@@ -43,7 +43,8 @@ fn main() {
 }
 
 fn report(what: &str, ours: Duration, other: &str, theirs: Duration) {
-    let (ours, theirs) = (ours.as_secs_f64(), theirs.as_secs_f64());
+    let ours = ours.as_secs_f64();
+    let theirs = theirs.as_secs_f64();
     let ratio = ours / theirs;
     println!(
         "{what}: {ours:.1} s; {other}: {theirs:.1} s; ratio {ratio:.2} (1/{:.1})",
@@ -70,7 +71,8 @@ async fn measure(megabytes: u64) {
         let arguments = [name, MEMORY, "--verify-every-seconds=86400"];
         Process::start(&backups.create_arguments(&cluster, &[0], &arguments)).wait()
     };
-    let (verified, backup) = (create("--name=verified"), create("--name=plain"));
+    let verified = create("--name=verified");
+    let backup = create("--name=plain");
     let bare = bare_clone(&cluster, &backups, &baseline);
     let transfer = backup.between("clone started", "clone finished")
         + backup.between("upload started", "upload finished");
@@ -134,7 +136,8 @@ async fn load(cluster: &Cluster, admin: &mut Conn, megabytes: u64) {
 }
 
 fn bare_clone(cluster: &Cluster, backups: &Backups, baseline: &BaselineServer) -> Duration {
-    let (port, target) = (cluster.instances[0].mysql_port, backups.path("bare"));
+    let port = cluster.instances[0].mysql_port;
+    let target = backups.path("bare");
     let duration = timed(baseline.client().arg(format!(
         "--execute=SET GLOBAL clone_valid_donor_list='127.0.0.1:{port}'; CLONE INSTANCE FROM \
          donor@'127.0.0.1':{port} IDENTIFIED BY 'donor' DATA DIRECTORY='{}' REQUIRE SSL",
@@ -150,10 +153,8 @@ async fn restore(backups: &Backups, arguments: &[&str]) -> Finished {
 }
 
 fn load_dump(cluster: &Cluster, backups: &Backups, baseline: &BaselineServer) -> Duration {
-    let (file, socket) = (
-        backups.path("dump.sql"),
-        cluster.instances[0].path("run/mysqld.sock"),
-    );
+    let file = backups.path("dump.sql");
+    let socket = cluster.instances[0].path("run/mysqld.sock");
     let mut dump = client_program("mysqldump");
     dump.args([
         "--user=hand",

@@ -47,7 +47,8 @@ impl Process {
             .args(arguments)
             .arg("--listen=127.0.0.1:0");
         let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
-        let (started, pid) = (Instant::now(), child.id());
+        let started = Instant::now();
+        let pid = child.id();
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let log = move || {
             lines

@@ -23,9 +23,10 @@ impl StateChange {
             return Self::LoadStatistics;
         }
         states.iter_mut().for_each(clear_replication_progress);
-        match states[0] == states[1] {
-            true => Self::ReplicationProgress,
-            false => Self::Significant,
+        if states[0] == states[1] {
+            Self::ReplicationProgress
+        } else {
+            Self::Significant
         }
     }
 }
@@ -75,7 +76,8 @@ pub(crate) mod tests {
 
     /// An idle semi-sync replica, with the values at the given JSON pointers replaced.
     pub(crate) fn replica_with(changes: &[(&str, Value)]) -> AgentState {
-        let (gtids, position) = (format!("{UUID}:1-5"), json!({"file": 1, "offset": 4}));
+        let gtids = format!("{UUID}:1-5");
+        let position = json!({"file": 1, "offset": 4});
         let mut server = json!({
             "uuid": UUID, "version": "9.7.4", "executed": gtids, "clients": 0,
             "read_only": true, "offline": false,

@@ -2,14 +2,8 @@
 
 use std::{io, sync::Arc, time::Duration};
 
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::{
-    Request, StatusCode,
-    body::Bytes,
-    client::conn::http1,
-    header::{CONTENT_TYPE, HOST},
-};
-use hyper_util::rt::TokioIo;
+use dial::http1;
+use hyper::Method;
 use katazuke_core::autonomous::{PeerReplication, PeerReport};
 use katazuke_core::observed::ReceiverState;
 use rustls::pki_types::{InvalidDnsNameError, ServerName};
@@ -23,8 +17,6 @@ use crate::options::Options;
 
 /// Limits the whole request, and thereby the age of a response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
-/// Allows for GTID sets with many gaps.
-const MAX_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
 
 /// A peer status request failed.
 #[derive(Debug, thiserror::Error)]
@@ -42,11 +34,8 @@ pub(crate) enum PeerRequestError {
         port: u16,
         source: io::Error,
     },
-    #[error("HTTP request failed: {0}")]
-    Http(#[from] hyper::Error),
-    #[error("failed to build the request: {0}")]
-    Request(#[from] hyper::http::Error),
-    /// An error status, an invalid body, or a response from the wrong instance.
+    #[error(transparent)]
+    Request(#[from] http1::RequestError),
     #[error("{0}")]
     InvalidResponse(String),
     #[error("no response within {} ms", REQUEST_TIMEOUT.as_millis())]
@@ -106,41 +95,12 @@ async fn send_status_request(
             member.instance
         )));
     }
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    let exchange = async {
-        let payload = PeerStatusRequest {
-            cluster_uid: options.cluster_uid.clone(),
-        };
-        let body = serde_json::to_vec(&payload).map_err(|error| {
-            PeerRequestError::InvalidResponse(format!("failed to encode the request: {error}"))
-        })?;
-        let request = Request::post(wire::PATH_PEER)
-            .header(HOST, host)
-            .header(CONTENT_TYPE, "application/json")
-            .body(Full::<Bytes>::from(body))?;
-        let response = sender.send_request(request).await?;
-        let status = response.status();
-        let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES)
-            .collect()
-            .await
-            .map_err(|error| PeerRequestError::InvalidResponse(error.to_string()))?
-            .to_bytes();
-        if status != StatusCode::OK {
-            let text = String::from_utf8_lossy(&body).into_owned();
-            return Err(PeerRequestError::InvalidResponse(format!(
-                "the peer returned {status}: {text}"
-            )));
-        }
-        serde_json::from_slice(&body)
-            .map_err(|error| PeerRequestError::InvalidResponse(error.to_string()))
+    let request = PeerStatusRequest {
+        cluster_uid: options.cluster_uid.clone(),
     };
-    tokio::select! {
-        result = exchange => result,
-        closed = connection => Err(match closed {
-            Ok(()) => PeerRequestError::InvalidResponse("the peer closed the connection".to_owned()),
-            Err(error) => error.into(),
-        }),
-    }
+    let body = serde_json::to_string(&request).map_err(http1::RequestError::from)?;
+    let response = http1::send(stream, Method::POST, host, wire::PATH_PEER, body).await?;
+    Ok(http1::json(response)?)
 }
 
 fn peer_from_wire(status: PeerStatus) -> PeerReport {

@@ -51,11 +51,10 @@ pub fn run_mysql_client(command: &MysqlClientCommand) -> ExitCode {
         client,
         arguments,
     } = command;
-    let account = match admin {
-        true => admin_credentials(run_dir),
-        false => {
-            Credentials::read(app_dir).map_err(|error| format!("{error}: {}", app_dir.display()))
-        }
+    let account = if *admin {
+        admin_credentials(run_dir)
+    } else {
+        Credentials::read(app_dir).map_err(|error| format!("{error}: {}", app_dir.display()))
     };
     let options = match account {
         Ok(account) => account.client_options(&run_dir.join(SOCKET_FILE)),
@@ -84,8 +83,7 @@ pub fn run_mysql_client(command: &MysqlClientCommand) -> ExitCode {
 /// without `USE` cannot be loaded into the system schema.
 fn admin_credentials(run_dir: &Path) -> Result<Credentials, String> {
     let file = run_dir.join(ADMIN_PASSWORD_FILE);
-    let password = std::fs::read_to_string(&file);
-    let password = password.map_err(|error| {
+    let password = std::fs::read_to_string(&file).map_err(|error| {
         format!(
             "mysqld has not been started in this Pod yet; failed to read {}: {error}",
             file.display()

@@ -70,9 +70,10 @@ pub(crate) async fn enable_writes(
         context.agent.try_record_ack_violation(serving)?;
     }
     let is_standby = standby::is_recorded(context.agent);
-    match is_standby {
-        true => standby::enter(context).await?,
-        false => standby::leave(context).await?,
+    if is_standby {
+        standby::enter(context).await?;
+    } else {
+        standby::leave(context).await?;
     }
     {
         let mut runtime = lock(&context.running.state);
@@ -92,9 +93,10 @@ pub(crate) async fn enable_writes(
         external_replicas::block_before_enabling_writes(context.agent, &mut context.session)
             .await?;
     }
-    match is_standby {
-        true => standby::reject_writes(&mut context.session).await?,
-        false => context.session.execute("SET GLOBAL read_only=OFF").await?,
+    if is_standby {
+        standby::reject_writes(&mut context.session).await?;
+    } else {
+        context.session.execute("SET GLOBAL read_only=OFF").await?;
     }
     context
         .session
@@ -205,12 +207,13 @@ pub(crate) async fn set_super_read_only(
             if lock(&context.running.state).is_writable_primary() {
                 context.session.execute("SET GLOBAL read_only=OFF").await?;
             }
-            Err(match error.code() == Some(LOCK_WAIT_TIMEOUT) {
-                true => blocked_error(&format!(
+            Err(if error.code() == Some(LOCK_WAIT_TIMEOUT) {
+                blocked_error(&format!(
                     "setting super_read_only timed out after {seconds} s, blocked by {}",
                     describe_blocking_sessions(context).await
-                )),
-                false => blocked_error(&error.to_string()),
+                ))
+            } else {
+                blocked_error(&error.to_string())
             })
         }
         Err(error) => Err(error.into()),
@@ -230,7 +233,6 @@ const LOCK_HOLDERS_QUERY: &str = "SELECT CONCAT('session ', processlist_id, ' of
      WHERE object_type IN ('GLOBAL', 'COMMIT') AND lock_status = 'GRANTED' \
      AND processlist_id IS NOT NULL AND processlist_id <> CONNECTION_ID() \
      GROUP BY processlist_id, processlist_user ORDER BY MAX(processlist_time) DESC LIMIT 3";
-/// The oldest transactions.
 const OLDEST_TRANSACTIONS_QUERY: &str = "SELECT CONCAT('session ', trx_mysql_thread_id, ' since ', trx_started) AS who \
      FROM information_schema.innodb_trx ORDER BY trx_started LIMIT 3";
 

@@ -88,11 +88,12 @@ async fn commit_all(running: &RunningMysqld, gtids: &GtidSet) -> Result<(), Comm
 }
 
 fn require_writable(running: &RunningMysqld) -> Result<(), CommandError> {
-    match lock(&running.state).is_open_primary() {
-        true => Ok(()),
-        false => Err(CommandError::wrong_state(
+    if lock(&running.state).is_open_primary() {
+        Ok(())
+    } else {
+        Err(CommandError::wrong_state(
             "the instance is not a writable primary",
-        )),
+        ))
     }
 }
 

@@ -20,7 +20,8 @@ pub(crate) async fn delete_expired(
     older_than_seconds: u64,
 ) -> Result<CommandOutcome, CommandError> {
     let worker = Arc::clone(agent);
-    let (name, gtids) = (name.to_owned(), gtids.clone());
+    let name = name.to_owned();
+    let gtids = gtids.clone();
     let removed = tokio::task::spawn_blocking(move || {
         let options = &worker.options;
         let older_than = Duration::from_secs(older_than_seconds);
@@ -33,10 +34,9 @@ pub(crate) async fn delete_expired(
         worker.refresh_archives();
         worker.refresh_disk();
         removed
-    });
-    let removed = removed
-        .await
-        .map_err(|error| CommandError::Failed(error.to_string()))?;
+    })
+    .await
+    .map_err(|error| CommandError::Failed(error.to_string()))?;
     match removed {
         Ok(Some(archive)) => {
             tracing::info!(name = archive.name, gtids = %archive.gtids, "deleted expired rollback archive");

@@ -68,7 +68,8 @@ fn archive_and_delete_data(
     kept: &GtidSet,
 ) -> Result<(), CommandError> {
     let io = |operation| move |source| CommandError::Io { operation, source };
-    let (datadir, agent_dir) = (&agent.options.datadir, &agent.options.agent_dir);
+    let datadir = &agent.options.datadir;
+    let agent_dir = &agent.options.agent_dir;
     // Resume a rollback with its original parameters. A binlog truncation becomes a discard.
     let undo = match (&on_disk.rollback, on_disk.uuid) {
         (Some(undo), _) => RollbackMarker {

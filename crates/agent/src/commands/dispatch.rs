@@ -54,7 +54,8 @@ pub(crate) async fn handle_request(agent: &Arc<Agent>, request: CommandRequest) 
 
 fn log_outcome(request: &CommandRequest, outcome: &CommandOutcome) {
     let command = command_name(&request.command);
-    let (version, epoch) = (request.revision.version, request.revision.epoch);
+    let version = request.revision.version;
+    let epoch = request.revision.epoch;
     match outcome {
         CommandOutcome::Done => tracing::info!(command, version, epoch, "command completed"),
         CommandOutcome::Started => tracing::info!(command, version, epoch, "command started"),

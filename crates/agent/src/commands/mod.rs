@@ -46,7 +46,6 @@ fn renew_incarnation(agent: &Agent) -> Result<(), CommandError> {
 /// A command was refused or failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CommandError {
-    /// A precondition does not hold.
     #[error("{message}")]
     Refused {
         refusal: RejectionReason,
@@ -65,7 +64,6 @@ pub(crate) enum CommandError {
         operation: &'static str,
         source: io::Error,
     },
-    /// The command ran but did not reach the desired state.
     #[error("{0}")]
     Failed(String),
 }

@@ -161,8 +161,8 @@ fn is_obsolete_account(agent: &Agent, user: &str) -> bool {
     let desired = record.last_topology.map(|stored| stored.topology.instances);
     let scaled_down = desired
         .into_iter()
-        .flat_map(|desired| desired..MAX_ORDINALS);
-    let scaled_down = scaled_down.map(|ordinal| format!("{cluster}-{ordinal}"));
+        .flat_map(|desired| desired..MAX_ORDINALS)
+        .map(|ordinal| format!("{cluster}-{ordinal}"));
     let peers = record
         .peers
         .iter()

@@ -117,11 +117,12 @@ pub(super) async fn start_thread(
 /// Becoming a replica disables source-side semi-sync, which would report success for any commit
 /// that is still waiting.
 fn require_no_waiting_commits(server: &ServerState) -> Result<(), CommandError> {
-    match server.semi_sync.waiting > 0 && server.replication.is_none() {
-        true => Err(CommandError::wrong_state(
+    if server.semi_sync.waiting > 0 && server.replication.is_none() {
+        Err(CommandError::wrong_state(
             "commits are waiting for semi-sync acknowledgements",
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }
 

@@ -56,13 +56,13 @@ pub(crate) async fn truncate_and_start(
     let worker = Arc::clone(agent);
     let kept = kept.clone();
     let booted = tokio::task::spawn_blocking(move || {
-        let booted =
-            run_truncation(&worker, &on_disk, epoch, &kept).and_then(|truncated| match truncated {
-                true => {
-                    supervisor::start_mysqld(&worker, version).map(|()| CommandOutcome::Started)
-                }
-                false => Ok(CommandOutcome::Done),
-            });
+        let booted = run_truncation(&worker, &on_disk, epoch, &kept).and_then(|truncated| {
+            if truncated {
+                supervisor::start_mysqld(&worker, version).map(|()| CommandOutcome::Started)
+            } else {
+                Ok(CommandOutcome::Done)
+            }
+        });
         if booted.is_err() {
             // After a successful start, the volume is rescanned when mysqld exits.
             worker.refresh_volume(&LiveBinlog::default());
@@ -160,9 +160,10 @@ fn to_command_error(error: TruncationError) -> CommandError {
     {
         return CommandError::refused(RejectionReason::NoSpace, error.to_string());
     }
-    match error.is_permanent() {
-        true => CommandError::wrong_state(error.to_string()),
-        false => error.into(),
+    if error.is_permanent() {
+        CommandError::wrong_state(error.to_string())
+    } else {
+        error.into()
     }
 }
 
@@ -184,8 +185,10 @@ pub(crate) async fn verify_truncation(
     else {
         return Ok(());
     };
-    let executed = session.query_gtids(EXECUTED, "executed").await?;
-    let executed = executed.ok_or_else(|| failed("no rows returned".to_owned()))?;
+    let executed = session
+        .query_gtids(EXECUTED, "executed")
+        .await?
+        .ok_or_else(|| failed("no rows returned".to_owned()))?;
     let remaining = executed.subtract(&undo.kept);
     if remaining.is_empty() && undo.method == RollbackMethod::Trim {
         record::remove_rollback_marker(agent_dir).map_err(|error| failed(error.to_string()))?;

@@ -58,15 +58,18 @@ pub(crate) async fn revert_variables(
 }
 
 fn find_dynamic_variable(name: &str, forced: &[Setting]) -> Result<Setting, CommandError> {
-    let known = forced.iter().find(|(known, _)| *known == name);
-    let known = known.ok_or_else(|| {
-        CommandError::wrong_state(format!("{name} is not a variable enforced by the operator"))
-    })?;
-    match is_dynamic(name) {
-        true => Ok(known.clone()),
-        false => Err(CommandError::wrong_state(format!(
+    let known = forced
+        .iter()
+        .find(|(known, _)| *known == name)
+        .ok_or_else(|| {
+            CommandError::wrong_state(format!("{name} is not a variable enforced by the operator"))
+        })?;
+    if is_dynamic(name) {
+        Ok(known.clone())
+    } else {
+        Err(CommandError::wrong_state(format!(
             "{name} is not dynamic; changing it requires a restart"
-        ))),
+        )))
     }
 }
 

@@ -35,7 +35,8 @@ pub(super) fn fill_volume(
     }
     let stat = statvfs(&options.agent_dir).map_err(|errno| io(errno.into()))?;
     let bytes = |blocks: u64| blocks * stat.fragment_size();
-    let (all, free) = (bytes(stat.blocks()), bytes(stat.blocks_available()));
+    let all = bytes(stat.blocks());
+    let free = bytes(stat.blocks_available());
     if all > volume_bytes.saturating_mul(MAX_SIZE_FACTOR) {
         return Err(CommandError::wrong_state(format!(
             "the PVC requests {volume_bytes} bytes but its file system has {all}, so it may be \
@@ -56,7 +57,8 @@ pub(super) fn fill_volume(
 
 /// Allocates as much as possible. The file system needs some of its free space for metadata.
 fn allocate(file: &File, desired: i64) -> io::Result<()> {
-    let (mut allocated, mut chunk) = (0, desired);
+    let mut allocated = 0;
+    let mut chunk = desired;
     while allocated < desired && chunk >= MIN_CHUNK_BYTES {
         chunk = chunk.min(desired - allocated);
         match fallocate(file, FallocateFlags::empty(), allocated, chunk) {

@@ -175,7 +175,8 @@ async fn apply_fault(
     if !injector.is_active(active) {
         return Ok(());
     }
-    let (agent, running) = (&injector.agent, &active.running);
+    let agent = &injector.agent;
+    let running = &active.running;
     match active.fault {
         AgentFault::Kill => drop(running.child.kill().await),
         AgentFault::Stop => running.child.signal(Signal::SIGTERM),
@@ -320,7 +321,8 @@ impl FaultInjector {
         if !self.is_active(active) {
             return Ok(());
         }
-        let (agent, running) = (&self.agent, &active.running);
+        let agent = &self.agent;
+        let running = &active.running;
         let mut still_changed = false;
         match active.fault {
             AgentFault::Kill | AgentFault::Stop => {}
@@ -329,8 +331,10 @@ impl FaultInjector {
             }
             AgentFault::Fill { .. } => {
                 let options = agent.options.clone();
-                let removed = tokio::task::spawn_blocking(move || ballast::remove(&options)).await;
-                let removed = removed.map_err(io::Error::other).flatten();
+                let removed = tokio::task::spawn_blocking(move || ballast::remove(&options))
+                    .await
+                    .map_err(io::Error::other)
+                    .flatten();
                 removed.map_err(|source| CommandError::Io {
                     operation: "remove the ballast file",
                     source,

@@ -151,7 +151,9 @@ impl EventReconciler<'_> {
             return Ok(());
         }
         let mut recorded = self.read_records().await?;
-        let (mut changes, mut inherited, mut manual) = (Vec::new(), Vec::new(), Vec::new());
+        let mut changes = Vec::new();
+        let mut inherited = Vec::new();
+        let mut manual = Vec::new();
         for row in &events {
             let Some((event, live)) = parse_status(row) else {
                 continue;
@@ -217,7 +219,8 @@ impl EventReconciler<'_> {
         if column_text(row, "definer") == Some(format!("{user}@%")) {
             return Ok(false);
         }
-        let (user, schema) = (quote::literal(&user), quote::literal(&event.schema));
+        let user = quote::literal(&user);
+        let schema = quote::literal(&event.schema);
         let query = format!(
             "SELECT 1 FROM mysql.db WHERE user={user} AND host='%' AND event_priv='Y' \
              AND ({schema} = db OR {schema} LIKE db ESCAPE X'5C')"
@@ -245,7 +248,8 @@ impl EventReconciler<'_> {
 
     /// Continues after a failure, and returns the first error.
     async fn enable_all(&mut self, events: &[(EventName, &Row)]) -> Result<(), CommandError> {
-        let (mut enabled, mut result) = (Vec::new(), Ok(()));
+        let mut enabled = Vec::new();
+        let mut result = Ok(());
         for (event, row) in events {
             let outcome = self.enable(event, row).await;
             self.restore_session().await?;

@@ -54,11 +54,12 @@ pub(crate) async fn run_validation(
     plugins: &[String],
 ) -> Result<Option<String>, CommandError> {
     let _guard = VALIDATION_LOCK.lock().await;
-    let plugins = plugins
+    let plugins: Vec<String> = plugins
         .iter()
         .map(String::as_str)
-        .chain(file.plugin_libraries());
-    let plugins: Vec<String> = plugins.map(str::to_ascii_lowercase).collect();
+        .chain(file.plugin_libraries())
+        .map(str::to_ascii_lowercase)
+        .collect();
     let io = |operation| move |source| CommandError::Io { operation, source };
     let path = options.run_dir.join("trial.cnf");
     fs::write(&path, file.render(&plugins)).map_err(io("write the configuration to validate"))?;
@@ -89,7 +90,8 @@ async fn check_against_server(
         )));
     }
     for setting in &file.settings {
-        let (name, value) = (setting.name.as_str(), setting.value());
+        let name = setting.name.as_str();
+        let value = setting.value();
         let refused = match name {
             // These are fixed when the data directory is initialized.
             "lower_case_table_names" | "innodb_page_size" | "innodb_data_file_path" => {

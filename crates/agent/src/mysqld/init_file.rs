@@ -52,7 +52,8 @@ pub(crate) fn admin_account_statements(password: &str) -> [String; 3] {
 
 /// The account stays locked until it has its password.
 fn superuser_statements(user: &str, password: &str) -> [String; 3] {
-    let (account, password) = (quote::account(user, "localhost"), quote::literal(password));
+    let account = quote::account(user, "localhost");
+    let password = quote::literal(password);
     [
         create_locked_statement(&account),
         format!("GRANT ALL ON *.* TO {account} WITH GRANT OPTION"),

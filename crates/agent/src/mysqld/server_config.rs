@@ -53,8 +53,9 @@ impl ServerConfig {
         let defaults = defaults::derive(options, &started_with);
         let effective = started_with.effective(&defaults);
         fs::write(options.server_cnf_path(), effective.render(&[]))?;
-        let values = effective.dynamic_values().into_iter();
-        let values = values
+        let values = effective
+            .dynamic_values()
+            .into_iter()
             .filter(|(name, _)| name != TIME_ZONE)
             .map(|(name, value)| (name, Some(value)))
             .collect();

@@ -133,9 +133,10 @@ impl SystemTables {
                 errors.push(format!("no plugin of {name}.so is active"));
             }
         }
-        match errors.is_empty() {
-            true => Ok(()),
-            false => Err(errors.join("; ").into()),
+        if errors.is_empty() {
+            Ok(())
+        } else {
+            Err(errors.join("; ").into())
         }
     }
 }

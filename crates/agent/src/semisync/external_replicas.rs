@@ -103,7 +103,8 @@ pub(crate) fn spawn_account_lock(
     running: &Arc<RunningMysqld>,
     replicas: Vec<ExternalReplica>,
 ) {
-    let (running, application) = (Arc::clone(running), application_user(agent));
+    let running = Arc::clone(running);
+    let application = application_user(agent);
     tokio::spawn(async move {
         let Ok(mut session) = running.command_session.try_lock() else {
             return;
@@ -143,9 +144,10 @@ async fn lock_and_disconnect(
     // A binlogged statement would block all logins while waiting for an acknowledgement.
     session.execute("SET SESSION sql_log_bin=0").await?;
     for account in &accounts {
-        let statement = match account.starts_with(&format!("{}@", quote::literal(application))) {
-            true => format!("REVOKE REPLICATION SLAVE ON *.* FROM {account}"),
-            false => format!("ALTER USER {account} {LOCK_CLAUSE}"),
+        let statement = if account.starts_with(&format!("{}@", quote::literal(application))) {
+            format!("REVOKE REPLICATION SLAVE ON *.* FROM {account}")
+        } else {
+            format!("ALTER USER {account} {LOCK_CLAUSE}")
         };
         // Continue with the remaining accounts if one fails.
         if let Err(error) = session.execute(&statement).await {

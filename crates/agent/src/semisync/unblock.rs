@@ -147,10 +147,10 @@ pub(crate) async fn unblock_waiting_commits(
     session: &mut Session,
 ) -> Result<(), SqlError> {
     let rows = session.query_without_timeout(NEWEST_REPLICA_QUERY).await?;
-    let newest = rows
+    let newest: u64 = rows
         .first()
-        .and_then(|row| column_text(row, "id")?.parse().ok());
-    let newest: u64 = newest.unwrap_or_default();
+        .and_then(|row| column_text(row, "id")?.parse().ok())
+        .unwrap_or_default();
     let tracker = &running.noop_writes;
     let has_new_replica = tracker.newest_acker.load(Ordering::SeqCst) < newest;
     if has_new_replica && tracker.waiting.load(Ordering::SeqCst) < MAX_PENDING_NOOPS {

@@ -43,7 +43,8 @@ impl ReplicationAccount {
     /// (fact 10). `validate_password` accepts the empty hash only for an existing account.
     pub(crate) fn enable_statements(&self) -> [String; 3] {
         let Self { user, subject } = self;
-        let (account, subject) = (quote::account(user, "%"), quote::literal(subject));
+        let account = quote::account(user, "%");
+        let subject = quote::literal(subject);
         [
             create_locked_statement(&account),
             format!(
@@ -175,9 +176,10 @@ async fn apply_account_changes(
         .collect();
     for user in &others {
         let account = quote::account(user, "%");
-        let statement = match is_obsolete(user) {
-            true => format!("DROP USER IF EXISTS {account}"),
-            false => format!("ALTER USER {account} ACCOUNT LOCK"),
+        let statement = if is_obsolete(user) {
+            format!("DROP USER IF EXISTS {account}")
+        } else {
+            format!("ALTER USER {account} ACCOUNT LOCK")
         };
         session.execute(&statement).await?;
     }

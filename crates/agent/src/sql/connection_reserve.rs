@@ -90,9 +90,10 @@ pub(crate) async fn maintain(
         let total = format!("GLOBAL max_connections={}", desired.total);
         let per_account = format!("GLOBAL max_user_connections={}", desired.per_account);
         // Apply the restriction first, so that applications never see the additional connections.
-        let statement = match desired.total > live.total {
-            true => format!("SET {per_account}, {total}"),
-            false => format!("SET {total}, {per_account}"),
+        let statement = if desired.total > live.total {
+            format!("SET {per_account}, {total}")
+        } else {
+            format!("SET {total}, {per_account}")
         };
         session.query_without_timeout(&statement).await?;
     }

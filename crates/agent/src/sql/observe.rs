@@ -187,7 +187,9 @@ pub(crate) async fn observe(
     let status = parse_status(&status);
     // Read after `gtid_executed`, so that a waiting commit is in at least one of the sets.
     let (binlog_end, last_binlog_gtids) = binlog_end(datadir, binlog).await?;
-    let (mut heartbeat, mut filter, mut replication) = (None, None, None);
+    let mut heartbeat = None;
+    let mut filter = None;
+    let mut replication = None;
     if let Some(row) = replica.iter().find(|row| !is_source_channel(row)) {
         let result_row = ResultRow {
             statement: REPLICA_QUERY,

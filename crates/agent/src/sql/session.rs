@@ -26,7 +26,6 @@ pub(crate) enum SqlError {
     Login(mysql_async::Error),
     #[error("`{statement}` timed out after {} ms", .bound.as_millis())]
     Timeout { statement: String, bound: Duration },
-    /// A server or connection error.
     #[error("`{statement}` failed: {source}")]
     Statement {
         statement: String,
@@ -34,7 +33,6 @@ pub(crate) enum SqlError {
     },
     #[error("unexpected result from `{statement}`: {detail}")]
     UnexpectedResult { statement: String, detail: String },
-    /// The binlog position could not be read from disk.
     #[error(transparent)]
     Binlog(LiveBinlogError),
 }

@@ -64,14 +64,16 @@ pub(super) struct Connection<'a> {
 
 impl Connection<'_> {
     pub(super) fn require_writable(&self) -> Result<(), Rejection> {
-        match is_serving_writes(self.agent, self.running) {
-            true => Ok(()),
-            false if crate::standby::is_recorded(self.agent) => Err(Rejection::postponed(
+        if is_serving_writes(self.agent, self.running) {
+            Ok(())
+        } else if crate::standby::is_recorded(self.agent) {
+            Err(Rejection::postponed(
                 "the cluster is a standby, which is read-only until its promotion",
-            )),
-            false => Err(Rejection::postponed(
+            ))
+        } else {
+            Err(Rejection::postponed(
                 "it is read-only, or its commits are stalled",
-            )),
+            ))
         }
     }
 
@@ -101,8 +103,9 @@ impl Connection<'_> {
         let deadline = Instant::now() + ACK_TIMEOUT;
         let mut first_count = None;
         while Instant::now() < deadline {
-            let rows = self.read("read the semi-sync status", SEMI_SYNC_QUERY);
-            let rows = rows.await?;
+            let rows = self
+                .read("read the semi-sync status", SEMI_SYNC_QUERY)
+                .await?;
             let Some(row) = rows.first().filter(|row| is_true(row, "has_replicas")) else {
                 return Err(Rejection::postponed(
                     "not enough semi-sync replicas are connected",
@@ -157,21 +160,22 @@ pub(super) struct NameRules {
 
 impl NameRules {
     pub(super) fn stored_name(self, name: &str) -> String {
-        match self.lower_case {
-            true => name.to_lowercase(),
-            false => name.to_owned(),
+        if self.lower_case {
+            name.to_lowercase()
+        } else {
+            name.to_owned()
         }
     }
 
     /// In a grant on a database, the name is a pattern unless `partial_revokes` is enabled.
     pub(super) fn database_pattern(self, name: &str) -> String {
         let name = self.stored_name(name);
-        match self.partial_revokes {
-            true => name,
-            false => name
-                .replace('\\', "\\\\")
+        if self.partial_revokes {
+            name
+        } else {
+            name.replace('\\', "\\\\")
                 .replace('_', "\\_")
-                .replace('%', "\\%"),
+                .replace('%', "\\%")
         }
     }
 }
@@ -200,9 +204,10 @@ fn rejection(operation: &str, error: &SqlError, password: Option<&Sensitive>) ->
     if !may_quote_password {
         message = format!("{message}: {}", error.message);
     }
-    match TRANSIENT_ERRORS.contains(&error.code) {
-        true => Rejection::Postponed(message),
-        false => Rejection::Failed(message),
+    if TRANSIENT_ERRORS.contains(&error.code) {
+        Rejection::Postponed(message)
+    } else {
+        Rejection::Failed(message)
     }
 }
 

@@ -180,7 +180,8 @@ async fn record_owner(
         let sql = format!("CREATE TABLE {TABLE} {TABLE_DEFINITION}");
         connection.write(&Statement::new(operation, sql)).await?;
     }
-    let (name, owner) = (quote::literal(&record.name), quote::literal(&record.owner));
+    let name = quote::literal(&record.name);
+    let owner = quote::literal(&record.owner);
     let sql = match previous {
         Some(_) => format!("UPDATE {TABLE} SET owner = {owner} WHERE name = {name}"),
         None => format!("REPLACE INTO {TABLE} (name, owner) VALUES ({name}, {owner})"),

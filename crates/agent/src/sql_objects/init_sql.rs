@@ -157,9 +157,10 @@ async fn run_script(mut session: Conn, script: &InitScript) -> ScriptResult {
         Err(mysql_async::Error::Server(error)) => {
             let number = error_number(&error);
             let complete = format!("{number}: {}", error.message);
-            let report = match script.is_secret {
-                true => format!("{number}, whose text is in the table {TABLE}"),
-                false => complete.clone(),
+            let report = if script.is_secret {
+                format!("{number}, whose text is in the table {TABLE}")
+            } else {
+                complete.clone()
             };
             let error = Sensitive(complete);
             ScriptResult::Failed { error, report }
@@ -177,7 +178,8 @@ fn account_name(database: &str) -> String {
 /// Opens the script's session. The account is unlocked only during the login.
 async fn log_in(connection: &mut Connection<'_>, database: &str) -> Result<Conn, Rejection> {
     let operation = "prepare the account for the init SQL";
-    let (user, password) = (account_name(database), Sensitive(generate_password()));
+    let user = account_name(database);
+    let password = Sensitive(generate_password());
     let account = quote::account(&user, "localhost");
     let pattern = connection.name_rules().await?.database_pattern(database);
     let identified = format!(

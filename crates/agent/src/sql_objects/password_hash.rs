@@ -29,7 +29,8 @@ pub(super) fn matches(hash: &[u8], password: &str) -> Option<bool> {
         b"$A$" => Some(encode_crypt(&sha256_crypt(password, salt, rounds)) == digest),
         // `caching_sha2_password_storage_format=PBKDF2_SHA512`, since MySQL 9.7.
         b"$B$" => {
-            let (rounds, digest) = (NonZeroU32::new(rounds)?, STANDARD.decode(digest).ok()?);
+            let rounds = NonZeroU32::new(rounds)?;
+            let digest = STANDARD.decode(digest).ok()?;
             Some(pbkdf2::verify(PBKDF2_HMAC_SHA512, rounds, salt, password, &digest).is_ok())
         }
         _ => None,

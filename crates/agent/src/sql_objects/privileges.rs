@@ -34,7 +34,8 @@ fn on_database(pattern: &str) -> String {
 }
 
 fn qualified_name(database: &str, name: &str) -> String {
-    let (database, name) = (quote::identifier(database), quote::identifier(name));
+    let database = quote::identifier(database);
+    let name = quote::identifier(name);
     format!("{database}.{name}")
 }
 
@@ -43,11 +44,12 @@ fn on_table(database: &str, table: &str) -> String {
 }
 
 fn require_allowed(privilege: &str, allowed: &[&str], level: &str) -> Result<(), Rejection> {
-    match allowed.contains(&privilege) {
-        true => Ok(()),
-        false => Err(Rejection::Forbidden(format!(
+    if allowed.contains(&privilege) {
+        Ok(())
+    } else {
+        Err(Rejection::Forbidden(format!(
             "the privilege {privilege} cannot be granted {level}"
-        ))),
+        )))
     }
 }
 
@@ -148,8 +150,10 @@ impl Privileges {
     fn missing_from(&self, other: &Self) -> Vec<String> {
         let none = BTreeSet::new();
         let lists = self.0.iter().filter_map(|(clause, privileges)| {
-            let missing = privileges.difference(other.0.get(clause).unwrap_or(&none));
-            let missing: Vec<&str> = missing.map(String::as_str).collect();
+            let missing: Vec<&str> = privileges
+                .difference(other.0.get(clause).unwrap_or(&none))
+                .map(String::as_str)
+                .collect();
             (!missing.is_empty()).then(|| format!("{}{clause}", missing.join(", ")))
         });
         lists.collect()
@@ -182,7 +186,8 @@ fn queries(user: &str) -> [String; 7] {
              WHERE CAST(grantee AS BINARY) = {grantee}"
         )
     };
-    let (database, user) = ("table_schema AS parent,", quote::literal(user));
+    let database = "table_schema AS parent,";
+    let user = quote::literal(user);
     let table = format!("{database} table_name AS name,");
     let column = format!("{table} column_name AS column_name,");
     [

@@ -110,9 +110,10 @@ fn account_statement(
     actual: Option<(&Account, PrimaryPassword)>,
 ) -> Option<Statement> {
     let name = quote::account(&request.name, "%");
-    let (requirement, ssl_type) = match desired.require_tls {
-        true => ("SSL", "ANY"),
-        false => ("NONE", ""),
+    let (requirement, ssl_type) = if desired.require_tls {
+        ("SSL", "ANY")
+    } else {
+        ("NONE", "")
     };
     let attribute = serde_json::json!({ OWNER_ATTRIBUTE: request.owner }).to_string();
     let options = format!(
@@ -207,10 +208,8 @@ async fn drop_remains(
     user: &str,
     desired: &User,
 ) -> Result<(), Rejection> {
-    let (name, grantee) = (
-        quote::literal(user),
-        quote::literal(&format!("'{user}'@'%'")),
-    );
+    let name = quote::literal(user);
+    let grantee = quote::literal(&format!("'{user}'@'%'"));
     let in_tables = GRANT_TABLES.map(|table| {
         format!(" UNION SELECT 1 FROM mysql.{table} WHERE user = {name} AND host = '%'")
     });
@@ -251,11 +250,12 @@ pub(super) async fn check_password(
     password: &Sensitive,
 ) -> Result<Response, Rejection> {
     let account = read_accounts(connection, user).await?.any_host;
-    match has_password(&account.unwrap_or_default(), password)? {
-        true => Ok(Response::Done),
-        false => Err(Rejection::postponed(
+    if has_password(&account.unwrap_or_default(), password)? {
+        Ok(Response::Done)
+    } else {
+        Err(Rejection::postponed(
             "it has not applied the new password yet",
-        )),
+        ))
     }
 }
 

@@ -15,11 +15,12 @@ fn name(kind: &str, name: &str, length_max: usize) -> Result<(), Rejection> {
     let is_valid = (1..=length_max).contains(&name.chars().count())
         && name.trim_matches(' ') == name
         && name.chars().all(|c| !c.is_control() && c <= '\u{ffff}');
-    match is_valid {
-        true => Ok(()),
-        false => Err(Rejection::Forbidden(format!(
+    if is_valid {
+        Ok(())
+    } else {
+        Err(Rejection::Forbidden(format!(
             "{name:?} is not a valid {kind} name"
-        ))),
+        )))
     }
 }
 
@@ -47,12 +48,12 @@ pub(super) fn table(table: &str) -> Result<(), Rejection> {
 
 pub(super) fn password(password: &Sensitive) -> Result<(), Rejection> {
     let Sensitive(password) = password;
-    match (1..=PASSWORD_BYTES_MAX).contains(&password.len()) && !password.contains(char::is_control)
-    {
-        true => Ok(()),
-        false => Err(Rejection::Forbidden(format!(
+    if (1..=PASSWORD_BYTES_MAX).contains(&password.len()) && !password.contains(char::is_control) {
+        Ok(())
+    } else {
+        Err(Rejection::Forbidden(format!(
             "the password must have 1 to {PASSWORD_BYTES_MAX} bytes and no control characters"
-        ))),
+        )))
     }
 }
 

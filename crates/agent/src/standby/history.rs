@@ -34,7 +34,8 @@ pub(super) fn load(options: &Options) -> Result<SourceHistory, CommandError> {
 }
 
 pub(super) async fn save(options: &Options, history: &SourceHistory) -> Result<(), CommandError> {
-    let (path, history) = (options.agent_dir.join(FILE), history.clone());
+    let path = options.agent_dir.join(FILE);
+    let history = history.clone();
     let write = move || durable::write(&path, &serde_json::to_vec(&history)?);
     run_blocking("write source-history.json", write).await
 }
@@ -95,10 +96,8 @@ fn last_logged(datadir: &Path, origins: &[Uuid]) -> io::Result<Option<Witness>> 
     for path in files.iter().rev() {
         let event = read_last_gtid_event(fs::File::open(path)?, origins);
         if let Some(bytes) = event.map_err(io::Error::other)? {
-            let (mut input, initial) = (
-                bytes.as_slice(),
-                FormatDescriptionEvent::new(BinlogVersion::Version4),
-            );
+            let mut input = bytes.as_slice();
+            let initial = FormatDescriptionEvent::new(BinlogVersion::Version4);
             let format = Event::read(&initial, &mut input)?;
             let format = initial.with_footer(format.footer());
             return parse_witness(&Event::read(&format, input)?).map(Some);
@@ -109,10 +108,13 @@ fn last_logged(datadir: &Path, origins: &[Uuid]) -> io::Result<Option<Witness>> 
 
 fn parse_witness(event: &Event) -> io::Result<Witness> {
     let event: GtidEvent = event.read_event()?;
-    let tag = event.tag().map(|tag| tag.as_str().parse());
-    let tag = tag.transpose().map_err(io::Error::other)?;
-    let gtid = Gtid::new(Uuid::from_bytes(event.sid()), tag, event.gno());
-    let gtid = gtid.ok_or_else(|| io::Error::other("a GTID event has an invalid number"))?;
+    let tag = event
+        .tag()
+        .map(|tag| tag.as_str().parse())
+        .transpose()
+        .map_err(io::Error::other)?;
+    let gtid = Gtid::new(Uuid::from_bytes(event.sid()), tag, event.gno())
+        .ok_or_else(|| io::Error::other("a GTID event has an invalid number"))?;
     Ok(Witness::new(gtid, event.original_commit_timestamp()))
 }
 
@@ -159,8 +161,9 @@ fn to_sids(gtids: &GtidSet) -> Vec<Sid<'static>> {
     let intervals: Vec<_> = gtids.intervals().collect();
     let to_sid = |group: &[(Uuid, Option<&gtid::Tag>, gtid::Interval)]| {
         let (uuid, tag, _) = group.first()?;
-        let ranges = group.iter();
-        let ranges = ranges.map(|(.., it)| GnoInterval::new(it.first(), it.last() + 1));
+        let ranges = group
+            .iter()
+            .map(|(.., it)| GnoInterval::new(it.first(), it.last() + 1));
         let sid = Sid::new(*uuid.as_bytes()).with_intervals(ranges.collect());
         Some(match tag {
             Some(tag) => sid.with_tag(tag.as_str().to_owned().try_into().ok()?),
@@ -175,7 +178,9 @@ async fn run_blocking<T: Send + 'static>(
     operation: &'static str,
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, CommandError> {
-    let result = tokio::task::spawn_blocking(work).await;
-    let result = result.map_err(io::Error::other).flatten();
+    let result = tokio::task::spawn_blocking(work)
+        .await
+        .map_err(io::Error::other)
+        .flatten();
     result.map_err(|source| CommandError::Io { operation, source })
 }

@@ -250,9 +250,10 @@ impl SourceMonitor<'_> {
     ) -> Result<Sample, CommandError> {
         let is_source_read_only = source_state::is_read_only(session).await?;
         let source = source_state::query_gtids(session).await?;
-        let upstream = match is_source_read_only {
-            true => source_state::query_upstream(session).await?,
-            false => None,
+        let upstream = if is_source_read_only {
+            source_state::query_upstream(session).await?
+        } else {
+            None
         };
         Ok(Sample {
             at: self.started.elapsed(),
@@ -313,7 +314,8 @@ impl SourceMonitor<'_> {
             }
         }
         let local = self.read_local_state().await?;
-        let (options, received) = (&self.agent.options, local.received());
+        let options = &self.agent.options;
+        let received = local.received();
         let known = self.history.get_or_insert_default();
         let before = known.clone();
         let source = (&connection.source, &mut connection.session);

@@ -183,7 +183,8 @@ impl Definition {
         let tokens: Vec<&str> = tokens.iter().map(String::as_str).collect();
         let mut found = BTreeMap::<_, BTreeSet<_>>::new();
         for (index, token) in tokens.iter().enumerate() {
-            let (before, after) = (&tokens[..index], &tokens[index + 1..]);
+            let before = &tokens[..index];
+            let after = &tokens[index + 1..];
             if let Some(breakage) = self.judge(before, token, after, schema) {
                 let words = found.entry(breakage).or_default();
                 words.insert(unquote(token).to_owned());
@@ -233,9 +234,10 @@ impl Definition {
         if !schema.functions.iter().any(|function| function == name) {
             return None;
         }
-        match BUILT_IN_FUNCTIONS.contains(&name) {
-            true => Some(Breakage::ShadowedFunction),
-            false => KEYWORDS.contains(&token).then_some(Breakage::NewKeyword),
+        if BUILT_IN_FUNCTIONS.contains(&name) {
+            Some(Breakage::ShadowedFunction)
+        } else {
+            KEYWORDS.contains(&token).then_some(Breakage::NewKeyword)
         }
     }
 }

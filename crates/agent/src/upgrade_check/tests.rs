@@ -52,7 +52,8 @@ fn ignores_quoted_and_qualified_names_strings_and_comments() {
 
 #[test]
 fn reads_strings_in_the_sql_mode_of_the_program() {
-    let (mode, body) = ("NO_BACKSLASH_ESCAPES", r"SELECT '\', library, ''");
+    let mode = "NO_BACKSLASH_ESCAPES";
+    let body = r"SELECT '\', library, ''";
     let found = breakages(ObjectKind::Event, mode, Hashing::Missing, body);
     assert_eq!((found, in_procedure(body)), (vec![NewKeyword], vec![]));
 }

@@ -18,7 +18,8 @@ pub(crate) fn write(path: &Path, content: &[u8]) -> io::Result<()> {
 /// Replaces a file even on a full disk, by overwriting a spare file and swapping the two. Readers
 /// must ignore trailing `padding`. Copy-on-write file systems still need free space.
 pub(crate) fn replace(path: &Path, content: &[u8], padding: u8) -> io::Result<()> {
-    let (spare, former) = (path.with_extension("spare"), path.with_extension("former"));
+    let spare = path.with_extension("spare");
+    let former = path.with_extension("former");
     recover_interrupted_replace(&spare, &former)?;
     let mut padded = content.to_vec();
     let taken = fs::metadata(&spare).map_or(0, |meta| meta.len());

@@ -168,9 +168,10 @@ fn latency_to_publish(
     let milliseconds = u64::try_from(median.as_millis()).unwrap_or(u64::MAX);
     let was_slow =
         previous.is_some_and(|previous| previous.milliseconds >= SLOW_THRESHOLD_MILLISECONDS);
-    let milliseconds = match was_slow && milliseconds >= SLOW_THRESHOLD_MILLISECONDS / 2 {
-        true => milliseconds.max(SLOW_THRESHOLD_MILLISECONDS),
-        false => milliseconds,
+    let milliseconds = if was_slow && milliseconds >= SLOW_THRESHOLD_MILLISECONDS / 2 {
+        milliseconds.max(SLOW_THRESHOLD_MILLISECONDS)
+    } else {
+        milliseconds
     };
     let is_close = |previous: &FsyncLatency| match previous.milliseconds {
         ..SLOW_THRESHOLD_MILLISECONDS => milliseconds < SLOW_THRESHOLD_MILLISECONDS,

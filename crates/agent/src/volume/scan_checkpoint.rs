@@ -120,7 +120,8 @@ mod tests {
     #[test]
     fn resumes_only_if_the_scanned_bytes_are_unchanged() {
         let directory = tempfile::tempdir().unwrap();
-        let (root, path) = (directory.path(), directory.path().join("binlog.000001"));
+        let root = directory.path();
+        let path = directory.path().join("binlog.000001");
         fs::write(root.join("binlog.index"), "./binlog.000001\n").unwrap();
         let original = file(true, &[transaction(1, 0), transaction(2, 0)]);
         fs::write(&path, &original).unwrap();

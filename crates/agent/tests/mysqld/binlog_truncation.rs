@@ -64,8 +64,10 @@ fn archive_contents(cluster: &Cluster, state: &AgentState) -> (GtidSet, Vec<Path
     let directory = cluster.instances[0]
         .path("volume/katazuke/archive")
         .join(&archive.name);
-    let files = fs::read_dir(directory).unwrap();
-    let mut files: Vec<PathBuf> = files.map(|entry| entry.unwrap().path()).collect();
+    let mut files: Vec<PathBuf> = fs::read_dir(directory)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .collect();
     files.retain(|path| {
         path.extension()
             .is_some_and(|extension| extension != "json")

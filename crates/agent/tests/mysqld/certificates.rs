@@ -62,7 +62,8 @@ async fn rotates_ca_and_certificates_without_restart() {
     cluster.bootstrap().await;
     cluster.execute(0, Command::Open { k: 0 }).await;
     cluster.execute(0, Command::EnsureApp).await;
-    let (old, new) = (cluster.ca(), TestCa::new());
+    let old = cluster.ca();
+    let new = TestCa::new();
     let mysqld = cluster.instances[0].mysqld_pid();
     let operator = layout::OPERATOR_COMMON_NAME;
     let tls = cluster.instances[0].path("tls");
@@ -114,9 +115,12 @@ async fn supplied_ca_identifies_the_server_but_no_client() {
     cluster.bootstrap().await;
     cluster.execute(0, Command::Open { k: 0 }).await;
     cluster.execute(0, Command::EnsureApp).await;
-    let (instance, own, company) = (&cluster.instances[0], cluster.ca(), TestCa::new());
+    let instance = &cluster.instances[0];
+    let own = cluster.ca();
+    let company = TestCa::new();
     let mysqld = instance.mysqld_pid();
-    let (tls, issued) = (instance.path("tls"), instance.path("issued"));
+    let tls = instance.path("tls");
+    let issued = instance.path("issued");
     fs::create_dir(&issued).unwrap();
     company.write_tls_files(&issued, &instance.name);
     fs::write(tls.join(layout::TLS_CLUSTER_CA), own.pem()).unwrap();

@@ -134,7 +134,9 @@ async fn real_client_uses_selected_account_and_database() {
         (&[][..], "app@%\tshop\n"),
         (&["--admin"], "katazuke_admin@localhost\tNULL\n"),
     ] {
-        let (client, app, run) = (client.clone(), instance.path("app"), instance.path("run"));
+        let client = client.clone();
+        let app = instance.path("app");
+        let run = instance.path("run");
         let asked =
             tokio::task::spawn_blocking(move || query_current_user(&client, &app, &run, more));
         let told = asked.await.unwrap();

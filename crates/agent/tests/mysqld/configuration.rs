@@ -86,7 +86,8 @@ async fn user_settings_survive_initialization_and_clone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn triggers_and_functions_replicate_with_mixed_compression() {
     let cluster = Cluster::start_writable(2).await;
-    let (primary, replica) = (&cluster.instances[0], &cluster.instances[1]);
+    let primary = &cluster.instances[0];
+    let replica = &cluster.instances[1];
     let mut app = primary.client().await.unwrap();
     for statement in [
         "CREATE TABLE w (id INT PRIMARY KEY)",
@@ -199,10 +200,8 @@ async fn every_listed_variable_works_online_and_in_my_cnf() {
 async fn existing_volume_gets_time_zones_and_components_without_gtids() {
     let cluster = Cluster::start_empty(1).await;
     let instance = &cluster.instances[0];
-    let (converter, hidden) = (
-        instance.path("mysql_tzinfo_to_sql"),
-        instance.path("hidden"),
-    );
+    let converter = instance.path("mysql_tzinfo_to_sql");
+    let hidden = instance.path("hidden");
     fs::rename(&converter, &hidden).unwrap();
     cluster.initialize().await;
     assert_eq!(reasons(&cluster.boot(0).await), ["TimeZonesNotLoaded"]);

@@ -22,18 +22,19 @@ async fn reports_age_of_hung_write_without_blocking() {
     cluster
         .wait_for_state(0, "a volume that is measured", is_known)
         .await;
-    let (pipe, written) = (
-        instance.path("pipe"),
-        instance.path("volume/katazuke/flushed"),
-    );
+    let pipe = instance.path("pipe");
+    let written = instance.path("volume/katazuke/flushed");
     mkfifo(&pipe, Mode::S_IRWXU).unwrap();
     fs::rename(&pipe, &written).unwrap();
     let hangs = |state: &AgentState| latency_milliseconds(state) >= Some(HUNG_WRITE_MILLISECONDS);
     cluster.wait_for_state(0, "a write that hangs", hangs).await;
     let (_, metrics) = instance.probe("/metrics").await;
     let mut lines = metrics.lines();
-    let seconds = lines.find_map(|line| line.strip_prefix("katazuke_agent_disk_flush_seconds "));
-    let seconds: f64 = seconds.unwrap().parse().unwrap();
+    let seconds: f64 = lines
+        .find_map(|line| line.strip_prefix("katazuke_agent_disk_flush_seconds "))
+        .unwrap()
+        .parse()
+        .unwrap();
     assert!(seconds >= 4.0, "{seconds}");
     cluster.execute(0, Command::Peers).await;
     let mut client = instance.client().await.unwrap();

@@ -126,7 +126,8 @@ async fn counts_slow_queries_over_rate_limit() {
     wait_for_log_lines(&cluster, 1, skipped).await;
     let begun = Instant::now();
     loop {
-        let (mut told, mut left_out) = (0, 0);
+        let mut told = 0;
+        let mut left_out = 0;
         for line in log_lines(&cluster) {
             told += u64::from(line["message"] == "slow query");
             left_out += line["skipped"].as_u64().unwrap_or_default();

@@ -112,8 +112,11 @@ async fn exports_metrics_used_by_mysqld_exporter_dashboards() {
     // mysqld reports the expiry of the certificate it presents.
     let expiry = of("katazuke_agent_certificate_expiry_time_seconds");
     assert_eq!(of("mysql_global_status_ssl_server_not_after"), expiry);
-    let version = client.query_first("SELECT @@version").await.unwrap();
-    let version: String = version.unwrap();
+    let version: String = client
+        .query_first("SELECT @@version")
+        .await
+        .unwrap()
+        .unwrap();
     assert!(text.contains(&format!("version=\"{version}\"")), "{text}");
 
     let text = scrape(replica).await;

@@ -110,8 +110,7 @@ async fn reports_and_reverts_read_only_on_primary() {
         let closed = |server: &wire::ServerState| server.drift.iter().any(|it| it.name == closing);
         let server = cluster.wait_for_server(0, "the drift", closed).await;
         assert!(!server.read_only, "no order of ours closed it");
-        let settings = server.drift.into_iter().map(|drift| drift.name);
-        let settings: Vec<String> = settings.collect();
+        let settings: Vec<String> = server.drift.into_iter().map(|drift| drift.name).collect();
         cluster.execute(0, Command::PutBack { settings }).await;
         client
             .query_drop("REPLACE INTO w VALUES (1)")

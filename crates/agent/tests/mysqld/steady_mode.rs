@@ -57,8 +57,11 @@ async fn idle_agents_only_probe_and_still_stream_changes() {
 
     let create = "CREATE TABLE shop.w (id BIGINT PRIMARY KEY)";
     admin.query_drop(create).await.unwrap();
-    let executed = admin.query_first("SELECT @@global.gtid_executed").await;
-    let executed: String = executed.unwrap().unwrap();
+    let executed: String = admin
+        .query_first("SELECT @@global.gtid_executed")
+        .await
+        .unwrap()
+        .unwrap();
     let executed: gtid::GtidSet = executed.parse().unwrap();
     for stream in [&mut primary, &mut replica] {
         wait_for_frame(stream, |server| server.executed == executed).await;

@@ -83,7 +83,8 @@ async fn execute(cluster: &Cluster, statements: &[&str]) {
 /// Returns one line for each problem.
 async fn check(cluster: &Cluster, my_cnf: &str) -> Vec<String> {
     let instance = &cluster.instances[0];
-    let (target, my_cnf) = ("9.7".to_owned(), my_cnf.to_owned());
+    let target = "9.7".to_owned();
+    let my_cnf = my_cnf.to_owned();
     let body = serde_json::to_vec(&Request { target, my_cnf }).unwrap();
     let (status, body) = instance.post(&instance.operator, PATH, body).await.unwrap();
     assert_eq!(status, 200, "{}", String::from_utf8_lossy(&body));

@@ -103,7 +103,8 @@ mod tests {
     fn nothing_is_unbounded() {
         let [day, run] = crate::game_day_crds();
         let mut found = Vec::new();
-        let (database, user) = (crate::database_crd(), crate::user_crd());
+        let database = crate::database_crd();
+        let user = crate::user_crd();
         for crd in [crate::crd(), crate::backup_crd(), day, run, database, user] {
             let schema = json!(crd.spec.versions[0].schema);
             for name in ["spec", "status"] {

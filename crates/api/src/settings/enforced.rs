@@ -1,7 +1,7 @@
 //! Managed settings that are accepted because they repeat the value in effect. They are not
 //! written to my.cnf.
 
-use super::option_name;
+use mycnf::option_name;
 
 type Words = &'static [&'static str];
 
@@ -89,7 +89,8 @@ pub(super) fn enforced_values() -> Vec<(Vec<String>, Words)> {
 
 /// Whether `value` is what Katazuke enforces for the managed setting `key`.
 pub fn is_enforced_value(key: &str, value: &str) -> bool {
-    let (name, value) = (option_name(key), value.trim().to_ascii_lowercase());
+    let name = option_name(key);
+    let value = value.trim().to_ascii_lowercase();
     enforced_values()
         .iter()
         .any(|(names, values)| names.contains(&name) && values.contains(&value.as_str()))

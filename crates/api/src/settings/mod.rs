@@ -12,9 +12,3 @@ pub use policy::{SettingsPolicy, SettingsRule, settings_policy};
 pub use reference::render_settings_page;
 pub use removed::{REMOVED_SETTINGS, RemovedSetting, image_series, removed_setting};
 pub use value::SettingValue;
-
-/// Returns a key in lower case, with underscores and without the prefix `loose_`.
-pub fn option_name(key: &str) -> String {
-    let name = key.to_ascii_lowercase().replace('-', "_");
-    name.trim_start_matches("loose_").to_owned()
-}

@@ -86,8 +86,9 @@ fn rule_for_each_key(is_valid: &str, message: &str) -> SettingsRule {
 /// would exceed the cost limit.
 fn variables() -> Vec<(&'static str, String)> {
     let prefix = |name| format!("{}$", setting_stem(name)).replace("*$", "");
-    let enforced = enforced_values().into_iter();
-    let enforced = enforced.map(|(names, values)| json!({"names": names, "values": values}));
+    let enforced = enforced_values()
+        .into_iter()
+        .map(|(names, values)| json!({"names": names, "values": values}));
     let managed = MANAGED_SETTINGS
         .iter()
         .map(|row| json!({"stem": prefix(row.name), "message": row.message()}));

@@ -1,6 +1,6 @@
 //! Converts YAML scalars to the text that mysqld expects.
 
-use super::option_name;
+use mycnf::option_name;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

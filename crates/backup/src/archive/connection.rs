@@ -143,7 +143,8 @@ fn dump_request(skipped: &GtidSet) -> io::Result<Vec<u8>> {
     let sources: Vec<_> = intervals
         .chunk_by(|a, b| (a.0, a.1) == (b.0, b.1))
         .collect();
-    let (count, has_tags) = (sources.len() as u64, skipped.has_tags());
+    let count = sources.len() as u64;
+    let has_tags = skipped.has_tags();
     let head = if has_tags {
         1 << 56 | count << 8 | 1
     } else {
@@ -208,7 +209,8 @@ async fn read_reply(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<(u8, u8
 
 fn server_error(packet: &[u8]) -> io::Error {
     let (code, text) = packet.split_first_chunk().unwrap_or((&[0, 0], packet));
-    let (code, text) = (u16::from_le_bytes(*code), String::from_utf8_lossy(text));
+    let code = u16::from_le_bytes(*code);
+    let text = String::from_utf8_lossy(text);
     let without_sql_state = text.strip_prefix('#').and_then(|text| text.get(5..));
     io::Error::other(format!(
         "error {code}: {}",

@@ -65,26 +65,27 @@ async fn poll(
     received.mark_changed();
     loop {
         tokio::select! {
-            change = received.changed() => {
-                if change.is_err() {
-                    break;
+                    change = received.changed() => {
+                        if change.is_err() {
+                            break;
+                        }
+                        let gtids = quote::literal(&received.borrow_and_update().to_string());
+                        session.execute(&format!("SET @{RECEIVED_VARIABLE}={gtids}")).await?;
+                    }
+                    () = &mut next_poll => {
+                        let state = session.read_state().await?;
+                        let previous = acknowledged.borrow().clone();
+                        let Some(current) = acknowledged_gtids(&previous, &state) else {
+                            break;
+                        };
+                        next_poll.set(sleep(if current == previous {
+        IDLE_POLL_INTERVAL
+        } else {
+        BUSY_POLL_INTERVAL
+        }));
+                        acknowledged.send_replace(current);
+                    }
                 }
-                let gtids = quote::literal(&received.borrow_and_update().to_string());
-                session.execute(&format!("SET @{RECEIVED_VARIABLE}={gtids}")).await?;
-            }
-            () = &mut next_poll => {
-                let state = session.read_state().await?;
-                let previous = acknowledged.borrow().clone();
-                let Some(current) = acknowledged_gtids(&previous, &state) else {
-                    break;
-                };
-                next_poll.set(sleep(match current == previous {
-                    true => IDLE_POLL_INTERVAL,
-                    false => BUSY_POLL_INTERVAL,
-                }));
-                acknowledged.send_replace(current);
-            }
-        }
     }
     session.close().await;
     Ok(())

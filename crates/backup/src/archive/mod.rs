@@ -57,7 +57,8 @@ pub async fn archive(
         store = open_store(options, status) => store,
         () = &mut shutdown => return,
     };
-    let (published, last_round) = (watch::Sender::new(None), watch::Sender::new(None));
+    let published = watch::Sender::new(None);
+    let last_round = watch::Sender::new(None);
     let progress = Notify::new();
     let tail = ArchiveTail::new(store.clone(), &published);
     let mut archiver = Archiver::new(options, tail, &progress);
@@ -116,7 +117,8 @@ async fn run_rounds(
     let mut backoff = QUICK_RETRY_INTERVAL;
     let mut followed = Ok(());
     loop {
-        let (started, deadline) = (Instant::now(), *last_round.borrow_and_update());
+        let started = Instant::now();
+        let deadline = *last_round.borrow_and_update();
         let is_last = deadline.is_some_and(|deadline| started >= deadline);
         let outcome = match followed {
             Ok(()) => archiver.run_round().await,
@@ -136,9 +138,10 @@ async fn run_rounds(
                 if is_last || (is_replaced && deadline.is_some()) {
                     return;
                 }
-                let limit = match archiver.tail.needs_reload() {
-                    true => RELOAD_INTERVAL_MAX,
-                    false => RETRY_INTERVAL_MAX,
+                let limit = if archiver.tail.needs_reload() {
+                    RELOAD_INTERVAL_MAX
+                } else {
+                    RETRY_INTERVAL_MAX
                 };
                 let delay = backoff;
                 backoff = (backoff * 4).min(limit);
@@ -169,7 +172,8 @@ fn record_success(status: &mut ArchiverStatus, tail: &ArchiveTail<'_>, caught_up
 }
 
 fn record_failure(status: &mut ArchiverStatus, error: &BackupError) {
-    let (problem, previous) = (error.to_problem(), status.failure.take());
+    let problem = error.to_problem();
+    let previous = status.failure.take();
     if previous
         .as_ref()
         .is_none_or(|it| it.0.reason != problem.reason)
@@ -199,7 +203,8 @@ async fn publish_catalog(
     let last_break = |end: &ArchiveEnd| end.as_ref().map(|(header, _)| header.last_break);
     let mut catalog = Catalog::default();
     loop {
-        let (read_at, current) = (Timestamp::now().as_second(), end.borrow().clone());
+        let read_at = Timestamp::now().as_second();
+        let current = end.borrow().clone();
         if let Some((header, series)) = &current {
             match catalog.refreshed(store).await {
                 Ok(refreshed) => {

@@ -123,7 +123,8 @@ impl<'a> Archiver<'a> {
     /// Opens a new connection, which only the current primary answers. The link is served
     /// meanwhile, because a deleted Service causes a timeout.
     async fn find_primary(&mut self) -> Result<InstanceState, BackupError> {
-        let (address, tls_dir) = (self.options.primary.clone(), self.options.tls_dir.clone());
+        let address = self.options.primary.clone();
+        let tls_dir = self.options.tls_dir.clone();
         let mut lookup = tokio::spawn(async move { read_state(&address, &tls_dir).await });
         let result = match self.follow_until(&mut lookup).await? {
             Some(result) => result,
@@ -285,13 +286,13 @@ impl<'a> Archiver<'a> {
     ) -> Result<BinlogStream, BackupError> {
         let end = self.end();
         let available = server.executed.subtract(&server.purged);
-        let last = end.last_transaction.clone();
-        let last = last.filter(|(gtid, _)| {
+        let last = end.last_transaction.clone().filter(|(gtid, _)| {
             available.contains_gtid(gtid) && gtid.uuid().to_string() == server.uuid
         });
         let repeated = last.iter().map(|(gtid, _)| gtid.clone()).collect();
         let skipped = end.after().union(also_skipped).subtract(&repeated);
-        let (tls_dir, reader) = (&self.options.tls_dir, &self.reader_uuid);
+        let tls_dir = &self.options.tls_dir;
+        let reader = &self.reader_uuid;
         let origin = instance::query(address, tls_dir, Origin::read).await?;
         let opening = async {
             let mut stream =

@@ -142,10 +142,8 @@ impl<'a> ArchiveTail<'a> {
             if !wanted.contains_gtid(&transaction.gtid) {
                 return Ok(false);
             }
-            let (source, is_large) = (
-                stream.source(),
-                transaction.remaining_bytes > BUFFERED_BYTES_MAX,
-            );
+            let source = stream.source();
+            let is_large = transaction.remaining_bytes > BUFFERED_BYTES_MAX;
             let open = self.open.as_ref();
             if open.is_some_and(|it| is_large || it.is_full() || it.source != source) {
                 self.publish_open(None).await?;

@@ -47,7 +47,8 @@ impl SegmentWriter {
         origin: Origin,
     ) -> Result<Self, BackupError> {
         let header = previous.successor();
-        let (name, unique) = (segment_name(header.sequence), uuid::Uuid::new_v4());
+        let name = segment_name(header.sequence);
+        let unique = uuid::Uuid::new_v4();
         Ok(Self {
             store: store.clone(),
             header,
@@ -105,7 +106,8 @@ impl SegmentWriter {
         let is_large = !self.pieces.is_empty() || inline.len() > PIECE_BYTES;
         if is_large {
             for piece in std::mem::take(&mut inline).chunks(PIECE_BYTES) {
-                let (index, piece) = (self.pieces.len(), Bytes::copy_from_slice(piece));
+                let index = self.pieces.len();
+                let piece = Bytes::copy_from_slice(piece);
                 let uploaded = upload_piece(&self.store, &self.directory, index, piece);
                 self.pieces.push(uploaded.await?);
             }
@@ -131,7 +133,8 @@ pub(super) async fn publish(
     header: SegmentHeader,
     inline: &[u8],
 ) -> Result<SegmentHeader, BackupError> {
-    let (key, mut object) = (segment_key(header.sequence), encode(&header)?);
+    let key = segment_key(header.sequence);
+    let mut object = encode(&header)?;
     if object.len() > HEADER_BYTES_MAX {
         let message = format!(
             "the header of segment {key} would exceed {HEADER_BYTES_MAX} bytes because \

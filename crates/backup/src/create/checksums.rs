@@ -50,10 +50,12 @@ pub(super) async fn read_checksums(server: &mut Server) -> Result<Checksums, Bac
         .into_iter()
         .map(|(schema, table, checksum)| (qualified_name(&schema, &table), checksum))
         .collect();
-    let (server, next) = (&*server, AtomicUsize::new(0));
+    let server = &*server;
+    let next = AtomicUsize::new(0);
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
     let sessions = (0..cores.min(SESSIONS_MAX)).map(async |_| {
-        let (mut connection, mut checksums) = (server.connect().await?, Vec::new());
+        let mut connection = server.connect().await?;
+        let mut checksums = Vec::new();
         while let Some(name) = tables.get(next.fetch_add(1, Ordering::Relaxed)) {
             let statement = match multi_valued.get(name) {
                 None => format!("CHECKSUM TABLE {name}"),

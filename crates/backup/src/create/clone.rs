@@ -58,8 +58,8 @@ pub(super) async fn clone_donor<'a>(
         }),
     });
     datadir::recreate(&workspace.directory).await?;
-    let target = fs::canonicalize(&workspace.directory);
-    let target = target.map_err(BackupError::file("resolve", &workspace.directory))?;
+    let target = fs::canonicalize(&workspace.directory)
+        .map_err(BackupError::file("resolve", &workspace.directory))?;
     recipient.initialize().await?;
     let mut server = recipient.start(&arguments).await?;
     let statement = format!(

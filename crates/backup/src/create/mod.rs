@@ -143,9 +143,10 @@ impl<'a> BackupJob<'a> {
         let mut server = cloned.workspace.start(&[]).await?;
         let gtids = server.executed_gtids().await?;
         let interval = SignedDuration::from_secs(self.options.verify_every_seconds.into());
-        let checksums = match verify::is_due(&self.catalog, interval, started_at) {
-            true => Some(read_checksums(&mut server).await?),
-            false => None,
+        let checksums = if verify::is_due(&self.catalog, interval, started_at) {
+            Some(read_checksums(&mut server).await?)
+        } else {
+            None
         };
         server.shut_down().await?;
         self.reject_errant(donor, &gtids).await?;
@@ -211,7 +212,8 @@ impl<'a> BackupJob<'a> {
 
     /// Uploads the snapshot and, if verification is due, restores it. Returns the restore's duration.
     async fn upload(&self, snapshot: &mut Snapshot<'_>) -> Result<Duration, BackupError> {
-        let (manifest, source) = (&mut snapshot.manifest, snapshot.workspace.datadir());
+        let manifest = &mut snapshot.manifest;
+        let source = snapshot.workspace.datadir();
         self.storage
             .upload(&self.catalog, manifest, &source, self.progress)
             .await?;
@@ -230,9 +232,11 @@ impl<'a> BackupJob<'a> {
         mut duration: Duration,
     ) -> Verification {
         let end = &snapshot.archive_end;
-        let (mut failure, mut replayed_from) = (None, None);
+        let mut failure = None;
+        let mut replayed_from = None;
         for base in verify::replay_bases(&self.catalog, end, &snapshot.manifest) {
-            let (started, verifier) = (Instant::now(), self.verifier(snapshot, checksums));
+            let started = Instant::now();
+            let verifier = self.verifier(snapshot, checksums);
             failure = verifier.check_replay(base, end.sequence).await.err();
             (duration, replayed_from) = (started.elapsed(), Some(base.id.clone()));
             if failure.is_none() {
@@ -245,8 +249,8 @@ impl<'a> BackupJob<'a> {
             .catalog
             .damaged
             .iter()
-            .rfind(|(id, _)| Some(*id) > previous);
-        let damaged = damaged.map(|(_, error)| BackupError::other("ObjectDamaged", error));
+            .rfind(|(id, _)| Some(*id) > previous)
+            .map(|(_, error)| BackupError::other("ObjectDamaged", error));
         Verification {
             finished_at: Timestamp::now().as_second(),
             restore_seconds: duration.as_secs(),

@@ -62,7 +62,8 @@ pub(super) fn plan_for_full_store(
     };
     let anchor = find_anchor(catalog, cutoff);
     let is_replaceable = anchor.zip(end).is_some_and(|(anchor, end)| {
-        let (base, archived) = (&catalog.backups[anchor].manifest, end.after());
+        let base = &catalog.backups[anchor].manifest;
+        let archived = end.after();
         let follows_base = |later: &Backup| {
             // A failed verification shows that the replay from the base may not work.
             (later.verification.is_none() || later.is_verified())

@@ -128,7 +128,8 @@ impl Storage {
         source: &Path,
         progress: &Progress,
     ) -> Result<(Vec<String>, u64), BackupError> {
-        let (store, id) = (&self.store, &manifest.id);
+        let store = &self.store;
+        let id = &manifest.id;
         let limit = SizeLimit {
             pieces: manifest.pieces_max()?,
             free_bytes: store.free_bytes(),
@@ -147,7 +148,8 @@ impl Storage {
 
     /// Writes the manifest, which makes the backup visible.
     pub(super) async fn publish(&self, manifest: &Manifest) -> Result<(), BackupError> {
-        let (store, id) = (&self.store, &manifest.id);
+        let store = &self.store;
+        let id = &manifest.id;
         let claim = claim_key(id);
         if store.exists(&claim).await? {
             store
@@ -209,14 +211,16 @@ mod tests {
 
     #[tokio::test]
     async fn a_job_whose_pieces_were_deleted_as_abandoned_publishes_nothing() {
-        let (root, source) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let root = tempfile::tempdir().unwrap();
+        let source = tempfile::tempdir().unwrap();
         let storage = Storage {
             store: local_store(root.path()),
             keep_for: SignedDuration::ZERO,
             is_versioned: false,
             has_deleted_at_start: false,
         };
-        let (stale, progress) = (Catalog::default(), Progress::default());
+        let stale = Catalog::default();
+        let progress = Progress::default();
         let upload = async |id: &str| {
             let mut manifest = Manifest {
                 id: id.to_owned(),

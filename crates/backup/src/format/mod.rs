@@ -31,14 +31,15 @@ struct Envelope<'a> {
 
 /// Encodes a document as one line.
 pub(crate) fn encode(content: &impl Serialize) -> Result<Vec<u8>, BackupError> {
-    let line = serde_json::value::to_raw_value(content).and_then(|content| {
-        serde_json::to_vec(&Envelope {
-            format: FORMAT,
-            sha256: sha256(content.get().as_bytes()),
-            content: &content,
+    let mut line = serde_json::value::to_raw_value(content)
+        .and_then(|content| {
+            serde_json::to_vec(&Envelope {
+                format: FORMAT,
+                sha256: sha256(content.get().as_bytes()),
+                content: &content,
+            })
         })
-    });
-    let mut line = line.map_err(|error| BackupError::io("encode a document")(error.into()))?;
+        .map_err(|error| BackupError::io("encode a document")(error.into()))?;
     line.push(b'\n');
     Ok(line)
 }

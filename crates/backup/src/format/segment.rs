@@ -157,7 +157,8 @@ pub(crate) async fn read_header(
     store: &Store,
     sequence: u64,
 ) -> Result<SegmentHeader, BackupError> {
-    let (key, limit) = (segment_key(sequence), HEADER_BYTES_MAX + PIECE_BYTES);
+    let key = segment_key(sequence);
+    let limit = HEADER_BYTES_MAX + PIECE_BYTES;
     let has_line_end = |chunk: &[u8]| chunk.contains(&b'\n');
     let start = store.read_until(&key, limit, has_line_end).await?;
     let parsed = split_header(sequence, &start);
@@ -166,8 +167,9 @@ pub(crate) async fn read_header(
 
 fn split_header(sequence: u64, object: &Bytes) -> Result<(SegmentHeader, Bytes), String> {
     let mut start = object.iter().take(HEADER_BYTES_MAX);
-    let end = start.position(|byte| *byte == b'\n');
-    let end = end.ok_or("has no complete header")?;
+    let end = start
+        .position(|byte| *byte == b'\n')
+        .ok_or("has no complete header")?;
     let header: SegmentHeader = decode(&object[..end])?;
     if header.sequence != sequence {
         return Err(format!("contains segment {}", header.sequence));

@@ -119,8 +119,9 @@ pub(crate) fn inherit(
     for (name, value) in recorded {
         if name == PLUGINS {
             let is_loaded = |library: &str| loaded.contains(&library.trim_end_matches(".so"));
-            let libraries = value.split(';');
-            let libraries = libraries.filter(|it| is_permitted(name, it) && !is_loaded(it));
+            let libraries = value
+                .split(';')
+                .filter(|it| is_permitted(name, it) && !is_loaded(it));
             stored.extend(libraries.map(|library| Setting::new(name, library)));
         } else if is_permitted(name, value) {
             stored.push(Setting::new(name, value));

@@ -36,7 +36,8 @@ impl SystemTimeZone {
         const ABBREVIATION: &[u8] = b"SRC\0";
         let ((_, initial), transitions) = self.0.split_first()?;
         let mut offsets = vec![*initial];
-        let (mut times, mut indexes) = (Vec::new(), Vec::new());
+        let mut times = Vec::new();
+        let mut indexes = Vec::new();
         for (time, offset) in transitions {
             if !offsets.contains(offset) {
                 offsets.push(*offset);

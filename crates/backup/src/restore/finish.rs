@@ -34,9 +34,12 @@ pub(super) async fn keep_only(server: &mut Server, kept: &[String]) -> Result<()
         .query::<u8>("SELECT @@lower_case_table_names")
         .await?
         != [0];
-    let stored = |name: &String| match is_folded {
-        true => name.to_lowercase(),
-        false => name.clone(),
+    let stored = |name: &String| {
+        if is_folded {
+            name.to_lowercase()
+        } else {
+            name.clone()
+        }
     };
     let kept: Vec<String> = kept.iter().map(stored).collect();
     if let Some(unknown) = kept.iter().find(|name| !existing.contains(name)) {
@@ -88,7 +91,8 @@ pub(super) async fn disable_events(server: &mut Server) -> Result<Option<String>
     for (schema, event, definer, charset, collation) in events {
         // ALTER EVENT would replace the definer and the character set with those of the session.
         let (user, host) = definer.rsplit_once('@').unwrap_or((&definer, ""));
-        let (definer, name) = (quote::account(user, host), quote::identifier(&event));
+        let definer = quote::account(user, host);
+        let name = quote::identifier(&event);
         let alter = format!("ALTER DEFINER={definer} EVENT {name} DISABLE");
         // The event's character set may be unable to express the name of its database.
         let select = format!("USE {}", quote::identifier(&schema));
@@ -109,8 +113,10 @@ pub(super) async fn disable_events(server: &mut Server) -> Result<Option<String>
 
 async fn prepared_transactions(server: &mut Server) -> Result<Option<String>, BackupError> {
     let rows: Vec<Row> = server.query("XA RECOVER CONVERT XID").await?;
-    let xids = rows.iter().filter_map(|row| row.get_opt("data")?.ok());
-    let xids: Vec<String> = xids.collect();
+    let xids: Vec<String> = rows
+        .iter()
+        .filter_map(|row| row.get_opt("data")?.ok())
+        .collect();
     Ok((!rows.is_empty()).then(|| shorten(&xids.join(", "), NAMES_BYTES_MAX)))
 }
 

@@ -85,13 +85,14 @@ async fn read_namesake(root: &Store, cluster: ClusterName) -> Result<Namesake, B
     let store = root.child(&cluster.directory());
     let catalog = Catalog::read(&store).await?;
     let has_backup = !catalog.backups.is_empty() || !catalog.damaged.is_empty();
-    let time = match has_backup {
-        true => catalog.backups.last().map(|it| it.manifest.taken_at),
-        false => match catalog.read_archive_end(&store).await {
+    let time = if has_backup {
+        catalog.backups.last().map(|it| it.manifest.taken_at)
+    } else {
+        match catalog.read_archive_end(&store).await {
             Ok(end) => end.map(|it| it.complete_until),
             Err(BackupError::Damaged { .. }) => None,
             Err(error) => return Err(error),
-        },
+        }
     };
     Ok(Namesake {
         cluster,
@@ -228,7 +229,8 @@ async fn bisect(
     target: &Target,
 ) -> Result<SegmentHeader, BackupError> {
     let mut open: Vec<u64> = sequences.iter().copied().collect();
-    let (mut found, mut damaged) = (None, Vec::new());
+    let mut found = None;
+    let mut damaged = Vec::new();
     while !open.is_empty() {
         let middle = open.len() / 2;
         match read_header(store, open[middle]).await {
@@ -267,7 +269,8 @@ async fn gtids_at_target(
     let content = Segment::read(store, header.sequence)
         .await?
         .into_pieces(store);
-    let (mut gtids, target) = (header.before.clone(), target.clone());
+    let mut gtids = header.before.clone();
+    let target = target.clone();
     let operation = format!("read segment {}", segment_key(header.sequence));
     pieces::decompress(content, &operation, move |input| {
         let mut reader = LogReader::open(input)?;

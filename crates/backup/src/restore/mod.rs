@@ -115,8 +115,11 @@ fn store_warnings(catalog: &Catalog, plan: &RestorePlan) -> Vec<String> {
     let verification = plan.backup.verification.as_ref();
     let failed = verification.and_then(|it| it.problem.as_ref());
     let failed = failed.map(|it| format!("The backup's verification failed: {}", it.message));
-    let damaged = catalog.damaged.values().next_back();
-    let damaged = damaged.map(|error| format!("A backup was ignored: {error}."));
+    let damaged = catalog
+        .damaged
+        .values()
+        .next_back()
+        .map(|error| format!("A backup was ignored: {error}."));
     let warnings = failed.into_iter().chain(damaged);
     warnings.map(|it| shorten(&it, TEXT_BYTES_MAX)).collect()
 }
@@ -145,7 +148,8 @@ fn lock_empty_volume(options: &RestoreOptions) -> Result<File, BackupError> {
 
 /// Flushes the volume before and after the rename.
 async fn rename_durably(from: &Path, to: &Path) -> Result<(), BackupError> {
-    let (source, target) = (from.to_owned(), to.to_owned());
+    let source = from.to_owned();
+    let target = to.to_owned();
     let renamed = blocking(move || {
         let directory = File::open(&source)?;
         nix::unistd::syncfs(&directory)?;

@@ -122,7 +122,8 @@ pub(super) fn check_compatible(
     my_cnf: &OptionFile,
 ) -> Result<(), BackupError> {
     let manifest = &backup.manifest;
-    let (id, needed) = (&manifest.id, Series::of(&manifest.mysql_version));
+    let id = &manifest.id;
+    let needed = Series::of(&manifest.mysql_version);
     if needed != series {
         return Err(BackupError::Unrestorable(format!(
             "backup {id} is from MySQL {}, but the image has {series}. Restore with a MySQL \

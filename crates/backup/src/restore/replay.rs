@@ -166,7 +166,8 @@ async fn apply(
 async fn wait_for_applier(server: &mut Server, gtids: &GtidSet) -> Result<(), BackupError> {
     let set = quote::literal(&gtids.to_string());
     let wait = format!("SELECT WAIT_FOR_EXECUTED_GTID_SET({set}, 1)");
-    let (mut idle_polls, mut last_missing) = (0, GtidSet::default());
+    let mut idle_polls = 0;
+    let mut last_missing = GtidSet::default();
     while server.query::<u8>(&wait).await? != [0] {
         let status: Vec<Row> = server.query("SHOW REPLICA STATUS").await?;
         let column = |name: &str| -> String {

@@ -48,7 +48,8 @@ impl Secret {
 
     /// Trims the values, because Secrets made with `echo` end in a line break.
     pub(super) fn read(options: &StoreOptions) -> Result<Self, BackupError> {
-        let (url, mut values) = (options.url.clone(), BTreeMap::new());
+        let url = options.url.clone();
+        let mut values = BTreeMap::new();
         let Some(directory) = &options.secret_dir else {
             return Ok(Self { url, values });
         };
@@ -238,8 +239,9 @@ fn client_options(options: &StoreOptions, secret: &Secret) -> Result<ClientOptio
             "the store endpoint {endpoint:?} must begin with https:// or http://"
         )));
     }
-    let public = webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter();
-    let public = public.map(|certificate| Certificate::from_der(certificate));
+    let public = webpki_root_certs::TLS_SERVER_ROOT_CERTS
+        .iter()
+        .map(|certificate| Certificate::from_der(certificate));
     let mut roots = public.collect::<Result<Vec<_>, _>>().map_err(rejected)?;
     if let Some(pem) = secret.get("ca.crt") {
         roots.extend(Certificate::from_pem_bundle(pem.as_bytes()).map_err(rejected)?);

@@ -45,7 +45,8 @@ impl Connection {
     /// Also returns the prefix within the bucket.
     pub(super) fn open(options: &StoreOptions) -> Result<(Self, Path), BackupError> {
         let (state, prefix) = State::build(options, Secret::read(options)?, Checksums::Sent)?;
-        let (options, state) = (options.clone(), Mutex::new(state));
+        let options = options.clone();
+        let state = Mutex::new(state);
         Ok((Self { options, state }, prefix))
     }
 

@@ -40,8 +40,9 @@ impl Failure {
     pub(super) fn new(operation: Operation, error: &object_store::Error) -> Self {
         let chain = || std::iter::successors(Some(error as &dyn Error), |it| (*it).source());
         let text = chain().last().unwrap_or(error).to_string();
-        let status = text.split_once("status code: ");
-        let status = status.and_then(|(_, rest)| rest.get(..3)?.parse::<u16>().ok());
+        let status = text
+            .split_once("status code: ")
+            .and_then(|(_, rest)| rest.get(..3)?.parse::<u16>().ok());
         let cause = summarize(&text);
         let io_kind = chain().find_map(|it| it.downcast_ref().map(io::Error::kind));
         let mentions = |words: [&str; 3]| words.iter().any(|it| cause.to_lowercase().contains(it));

@@ -123,7 +123,8 @@ impl Store {
 
     /// Creates an object unless it exists. A retried request can find its own object.
     pub(crate) async fn create(&self, key: &str, content: Bytes) -> Result<Creation, BackupError> {
-        let (path, content) = (&self.path(key), &content);
+        let path = &self.path(key);
+        let content = &content;
         self.request(Operation::Write, key, |client| async move {
             let mode = PutMode::Create.into();
             match client.put_opts(path, content.clone().into(), mode).await {
@@ -137,7 +138,8 @@ impl Store {
 
     /// Creates an object that only the caller writes, and reads it back.
     pub(crate) async fn publish(&self, key: &str, content: Bytes) -> Result<(), BackupError> {
-        let (path, content) = (&self.path(key), &content);
+        let path = &self.path(key);
+        let content = &content;
         let stored = self.request(Operation::Write, key, |client| async move {
             let mode = PutMode::Create.into();
             // Any 409 is reported as `AlreadyExists`, even if nothing was written.
@@ -152,15 +154,17 @@ impl Store {
                 Err(error) => Err(error),
             }
         });
-        match stored.await? == *content {
-            true => Ok(()),
-            false => Err(self.damaged(key, "differs from what was written")),
+        if stored.await? == *content {
+            Ok(())
+        } else {
+            Err(self.damaged(key, "differs from what was written"))
         }
     }
 
     /// Writes an object with a unique key.
     pub(crate) async fn put(&self, key: &str, content: Bytes) -> Result<Version, BackupError> {
-        let (path, content) = (&self.path(key), &content);
+        let path = &self.path(key);
+        let content = &content;
         let written = self.request(Operation::Write, key, |client| async move {
             client.put(path, content.clone().into()).await
         });
@@ -278,8 +282,12 @@ impl Store {
         });
         let listing = listed.await?;
         self.record_listed(path);
-        let names = listing.common_prefixes.iter().filter_map(Path::filename);
-        let mut names: Vec<String> = names.map(str::to_owned).collect();
+        let mut names: Vec<String> = listing
+            .common_prefixes
+            .iter()
+            .filter_map(Path::filename)
+            .map(str::to_owned)
+            .collect();
         names.sort();
         Ok(names)
     }

@@ -68,7 +68,8 @@ pub(crate) async fn upload(
                 return Err(too_large(pieces_max));
             }
             size += piece.len() as u64;
-            let (store, directory) = (store.clone(), directory.to_owned());
+            let store = store.clone();
+            let directory = directory.to_owned();
             // Signing a request hashes its body, which must not delay the other pieces.
             Ok(in_own_task(async move {
                 upload_piece(&store, &directory, index, piece).await
@@ -116,10 +117,12 @@ pub(crate) fn download(
     directory: &str,
     checksums: Vec<String>,
 ) -> impl Stream<Item = Result<Bytes, BackupError>> + Send + use<> {
-    let (store, directory) = (store.clone(), directory.to_owned());
+    let store = store.clone();
+    let directory = directory.to_owned();
     stream::iter(checksums.into_iter().enumerate())
         .map(move |(index, checksum)| {
-            let (store, key) = (store.clone(), piece_key(&directory, index));
+            let store = store.clone();
+            let key = piece_key(&directory, index);
             prefetch(async move {
                 let content = store.read(&key, PIECE_BYTES).await?;
                 if sha256(&content) != checksum {

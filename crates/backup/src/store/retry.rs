@@ -29,7 +29,8 @@ impl Store {
         key: &str,
         send: impl Fn(Client) -> F,
     ) -> Result<T, BackupError> {
-        let (mut deadline, mut is_repeated) = (None, false);
+        let mut deadline = None;
+        let mut is_repeated = false;
         loop {
             let error = match self.connection.client() {
                 Ok(client) => {

@@ -193,7 +193,8 @@ impl Render for IgnoredAdoption {
 }
 
 fn adopt_command(observed: &Observed) -> String {
-    let (cluster, namespace) = (&observed.cluster, &observed.namespace);
+    let cluster = &observed.cluster;
+    let namespace = &observed.namespace;
     format!("`kubectl katazuke adopt {cluster} -n {namespace}`")
 }
 
@@ -222,12 +223,13 @@ fn pod_creation(observed: &Observed) -> &'static str {
 
 fn newer_volume(observed: &Observed, volume: &UnusedPvc, is_needed: bool) -> String {
     let pvc = observed.unused_pvc_name(volume);
-    let action = match is_needed {
-        true => pod_creation(observed).to_owned(),
-        false => format!(
+    let action = if is_needed {
+        pod_creation(observed).to_owned()
+    } else {
+        format!(
             "Set spec.replicas to {} so that the operator can read the HA record on that PVC.",
             volume.ordinal.0 + 1
-        ),
+        )
     };
     format!(
         "{STATUS_OUTDATED} PVC {pvc} is newer than volume generation {}, which version {} \

@@ -16,12 +16,13 @@ fn restart_advice(observed: &Observed) -> String {
     let record = &observed.record;
     let primary = record.primary.as_ref();
     let is_unreachable = primary.is_some_and(|primary| observed.agent(primary.ordinal).is_none());
-    match is_unreachable && record.not_strict == Some(record.epoch) {
-        true => format!(
+    if is_unreachable && record.not_strict == Some(record.epoch) {
+        format!(
             "If Pod {} is restarting, wait: it resumes as primary without data loss. ",
             primary_name(observed)
-        ),
-        false => String::new(),
+        )
+    } else {
+        String::new()
     }
 }
 

@@ -227,9 +227,10 @@ impl Render for FailoverReason {
             Self::Promoting { connected } => format!(
                 "{primary} is being promoted to primary (epoch {epoch}). {} with {} connected (now \
                  {connected}).",
-                match observed.record.standby {
-                    true => "Replication from the source resumes",
-                    false => "Writes resume",
+                if observed.record.standby {
+                    "Replication from the source resumes"
+                } else {
+                    "Writes resume"
                 },
                 semi_sync_replicas(k)
             ),

@@ -248,12 +248,13 @@ fn rollback_summary(basis: RollbackJustification) -> &'static str {
 }
 
 fn rollback_by_truncation(errant: &GtidSet, basis: RollbackJustification) -> String {
-    match errant.is_empty() {
-        true => "is being verified after its binary log was truncated.".to_owned(),
-        false => format!(
+    if errant.is_empty() {
+        "is being verified after its binary log was truncated.".to_owned()
+    } else {
+        format!(
             "{} The agent saves {errant} to a file and truncates the binary log.",
             rollback_summary(basis)
-        ),
+        )
     }
 }
 
@@ -315,8 +316,9 @@ const OPTION_FILE_ERRORS: [&str; 14] = [
 
 /// Quotes an error of mysqld, and points to `spec.config` if it concerns an option.
 fn mysqld_error(error: &str) -> String {
-    match OPTION_FILE_ERRORS.iter().any(|code| error.contains(code)) {
-        true => format!("{} Correct the option in spec.config.", terminated(error)),
-        false => terminated(error),
+    if OPTION_FILE_ERRORS.iter().any(|code| error.contains(code)) {
+        format!("{} Correct the option in spec.config.", terminated(error))
+    } else {
+        terminated(error)
     }
 }

@@ -87,9 +87,10 @@ impl Render for SwitchoverWait {
 
 impl Render for SwitchoverReason {
     fn render(&self, observed: &Observed) -> String {
-        let paused = match observed.record.standby {
-            true => "Replication from the source is paused",
-            false => "Writes are paused",
+        let paused = if observed.record.standby {
+            "Replication from the source is paused"
+        } else {
+            "Writes are paused"
         };
         match self {
             Self::Blocked { id, blocker } => format!(

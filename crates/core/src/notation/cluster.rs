@@ -138,8 +138,8 @@ pub(super) fn parse_approval(text: &str) -> Result<Approval> {
     let (token, value) = text.split_once(' ').unwrap_or((&text, ""));
     let kind = ApprovalKind::ALL
         .into_iter()
-        .find(|kind| kind.as_str() == token);
-    let kind = kind.ok_or_else(|| format!("unknown approval annotation `{token}`"))?;
+        .find(|kind| kind.as_str() == token)
+        .ok_or_else(|| format!("unknown approval annotation `{token}`"))?;
     Ok(parse("shop", kind, value))
 }
 

@@ -19,9 +19,10 @@ pub(super) fn parse_data_dir(tokens: &Tokens) -> Result<DataDirState> {
     };
     let last = BinlogSummary {
         gtids: tokens.gtids("tail")?,
-        order: match tokens.has("unordered") {
-            true => Vec::new(),
-            false => parse_binlog_order(tokens.get("tail").unwrap_or_default())?,
+        order: if tokens.has("unordered") {
+            Vec::new()
+        } else {
+            parse_binlog_order(tokens.get("tail").unwrap_or_default())?
         },
         in_use: tokens.has("crashed"),
         stopped: tokens.has("stopped"),

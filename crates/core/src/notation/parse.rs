@@ -32,9 +32,7 @@ use crate::storage::terminating_pvc::defer_spec_changes;
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error("line {line}: {message}")]
 pub struct ParseError {
-    /// The line number, starting at 1.
     pub line: usize,
-    /// A description of the error.
     pub message: String,
 }
 

@@ -170,9 +170,10 @@ pub(super) fn format_record(record: &Record) -> String {
         tokens.push(format!("given-up={}/{}", entry.instance, entry.generation));
     }
     for handled in &record.handled_requests {
-        tokens.push(match handled.contains(' ') {
-            true => format!("handled=\"{handled}\""),
-            false => format!("handled={handled}"),
+        tokens.push(if handled.contains(' ') {
+            format!("handled=\"{handled}\"")
+        } else {
+            format!("handled={handled}")
         });
     }
     for handled in &record.handled_consents {
@@ -229,9 +230,10 @@ pub(super) fn format_member(member: &Member) -> String {
 pub(super) fn format_uuid(uuid: Uuid) -> String {
     let long = uuid.to_string();
     let first = long.chars().next().unwrap_or_default();
-    match long.chars().all(|char| char == first || char == '-') {
-        true => first.to_string(),
-        false => long,
+    if long.chars().all(|char| char == first || char == '-') {
+        first.to_string()
+    } else {
+        long
     }
 }
 

@@ -131,7 +131,8 @@ pub(super) fn write_data_dir(line: &mut LineBuilder, data: &DataDirState) {
             RollbackMethod::Truncate => "trim",
             RollbackMethod::Reclone => "discard",
         };
-        let (server_uuid, kept) = (format_uuid(rollback.uuid), format_gtids(&rollback.kept));
+        let server_uuid = format_uuid(rollback.uuid);
+        let kept = format_gtids(&rollback.kept);
         line.value(
             "undo",
             format!("{method}/{server_uuid}/{}/{kept}", rollback.epoch),

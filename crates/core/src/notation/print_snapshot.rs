@@ -149,9 +149,10 @@ fn format_duration(milliseconds: u64) -> String {
 impl Display for LineBuilder {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.tokens.join(" "))?;
-        match self.comments.is_empty() {
-            true => Ok(()),
-            false => write!(f, " # {}", self.comments.join("; ")),
+        if self.comments.is_empty() {
+            Ok(())
+        } else {
+            write!(f, " # {}", self.comments.join("; "))
         }
     }
 }
@@ -205,12 +206,13 @@ fn format_fences(observed: &Observed) -> String {
         active,
         invalid,
     } = &observed.manual_fences;
-    let names = requested
-        .iter()
-        .map(|ordinal| match active.contains(ordinal) {
-            true => format!("{}/out", observed.name(*ordinal)),
-            false => observed.name(*ordinal),
-        });
+    let names = requested.iter().map(|ordinal| {
+        if active.contains(ordinal) {
+            format!("{}/out", observed.name(*ordinal))
+        } else {
+            observed.name(*ordinal)
+        }
+    });
     let tokens: Vec<String> = names.chain(invalid.iter().cloned()).collect();
     tokens.join(",")
 }
@@ -393,7 +395,8 @@ fn write_agent(line: &mut LineBuilder, observed: &Observed, ordinal: Ordinal, ag
     for archive in &agent.archives {
         let age = archive.age_seconds.map(|age| age.to_string());
         let age = age.as_deref().unwrap_or("-");
-        let (name, gtids) = (&archive.name, format_gtids(&archive.gtids));
+        let name = &archive.name;
+        let gtids = format_gtids(&archive.gtids);
         line.value("archive", format!("{name}/{gtids}/{age}"));
     }
     line.quoted(

@@ -76,10 +76,13 @@ pub(super) fn write_link(line: &mut LineBuilder, link: &SourceLink) {
         None => {}
     }
     match &link.upstream {
-        Some(Upstream::Channel { host, is_running }) => match is_running {
-            true => line.quoted("source-replica-of", Some(host)),
-            false => line.quoted("source-stopped-replica-of", Some(host)),
-        },
+        Some(Upstream::Channel { host, is_running }) => {
+            if *is_running {
+                line.quoted("source-replica-of", Some(host));
+            } else {
+                line.quoted("source-stopped-replica-of", Some(host));
+            }
+        }
         Some(Upstream::Group) => line.flag_if(true, "source-in-group"),
         None => {}
     }

@@ -29,9 +29,10 @@ pub(super) fn parse_stored_record(tokens: &Tokens, seen_version: u64) -> Result<
         transition: tokens.get("transition").map(str::to_owned),
         standby: tokens.has("standby"),
     };
-    let enforce = match tokens.has("fsynced") {
-        true => DurabilityLevel::Fsynced,
-        false => DurabilityLevel::Received,
+    let enforce = if tokens.has("fsynced") {
+        DurabilityLevel::Fsynced
+    } else {
+        DurabilityLevel::Received
     };
     tokens.reject_unused()?;
     Ok(StoredRecord::Record {

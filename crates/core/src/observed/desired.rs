@@ -57,7 +57,6 @@ pub struct Spec {
     pub adopts: bool,
     /// `spec.source`, if set.
     pub source: Option<SourceRequest>,
-    /// The operating mode.
     pub mode: OperatingMode,
 }
 

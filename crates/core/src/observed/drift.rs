@@ -27,15 +27,19 @@ impl SettingDrift {
 impl Observed {
     /// Forced settings that drifted, by instance.
     pub fn drifted_settings(&self) -> impl Iterator<Item = (Ordinal, &SettingDrift)> {
-        let servers = self.instances.keys().copied();
-        let servers = servers.filter_map(|ordinal| Some((ordinal, self.server(ordinal)?)));
+        let servers = self
+            .instances
+            .keys()
+            .copied()
+            .filter_map(|ordinal| Some((ordinal, self.server(ordinal)?)));
         servers.flat_map(|(ordinal, server)| server.drift.iter().map(move |drift| (ordinal, drift)))
     }
 
     /// Reports a writable primary that waits for fewer acknowledgements than recorded. Only a
     /// manual change causes this, because the operator weakens the record first (R3).
     pub fn weakened_semi_sync_reason(&self) -> Option<ExternalChange> {
-        let (server, k) = (self.primary_server()?, self.record.k);
+        let server = self.primary_server()?;
+        let k = self.record.k;
         let enforced = server.semi_sync.unwrap_or(0);
         let is_weakened = server.access == ClientAccess::Writes && enforced < k;
         is_weakened.then_some(ExternalChange::SemiSyncWeakened { actual: enforced })

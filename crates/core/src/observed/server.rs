@@ -13,15 +13,12 @@ use crate::record::Ordinal;
 pub struct Server {
     /// The agent's highest record version when this state was read.
     pub as_of_version: u64,
-    /// @@server_uuid.
     pub uuid: Uuid,
     /// @@version, as numbers.
     pub version: (u16, u16, u16),
-    /// gtid_executed.
     pub executed: GtidSet,
     /// The GTIDs of the last binlog file, including waiting commits.
     pub last_binlog: GtidSet,
-    /// End of the binlog.
     pub binlog_end: BinlogCoordinates,
     /// Client access. Read-only is reported only after the statement has returned (fact 9).
     pub access: ClientAccess,
@@ -105,7 +102,6 @@ pub struct Replication {
     pub receiver: ReceiverState,
     /// The applier thread is running.
     pub applier: bool,
-    /// Retrieved_Gtid_Set.
     pub retrieved: GtidSet,
     /// The source's binlog position up to which events were received.
     pub position: BinlogCoordinates,
@@ -113,7 +109,6 @@ pub struct Replication {
     pub semi_sync_enabled: bool,
     /// ACKs are being sent.
     pub semi_sync_active: bool,
-    /// The replication lag.
     pub lag_seconds: Option<u64>,
     /// The receiver waits for relay log space, so it neither acknowledges nor reads heartbeats.
     pub relay_log_full: bool,

@@ -13,7 +13,6 @@ pub struct UnusedPvc {
     pub ordinal: Ordinal,
     /// The volume generation.
     pub generation: u32,
-    /// The PVC's UID.
     pub uid: String,
     /// The retention annotations, if present.
     pub retention: Option<RetentionMark>,
@@ -54,8 +53,9 @@ const REPLACED_BY: &str = "it was replaced by generation ";
 impl RetentionReason {
     /// Parses the annotation value.
     pub fn parse(text: &str) -> Self {
-        let by = text.strip_prefix(REPLACED_BY);
-        let by = by.and_then(|generation| generation.parse().ok());
+        let by = text
+            .strip_prefix(REPLACED_BY)
+            .and_then(|generation| generation.parse().ok());
         by.map_or_else(|| Self::Other(text.to_owned()), Self::Replaced)
     }
 }
@@ -74,8 +74,11 @@ impl Observed {
     /// existing PVC, so no old data is reused even after a status restore. `None` if the PVCs are
     /// not known yet.
     pub(crate) fn record_with_new_volume(&self, ordinal: Ordinal) -> Option<Record> {
-        let unused = self.unused_pvcs.present()?.iter();
-        let unused = unused.filter(|volume| volume.ordinal == ordinal);
+        let unused = self
+            .unused_pvcs
+            .present()?
+            .iter()
+            .filter(|volume| volume.ordinal == ordinal);
         let instance = self.instances.get(&ordinal);
         let pvc = instance.and_then(|instance| instance.pvc.present());
         let newest = unused
@@ -91,15 +94,16 @@ impl Observed {
         Some(next)
     }
 
-    /// The name of an unused PVC.
     pub(crate) fn unused_pvc_name(&self, volume: &UnusedPvc) -> String {
         format!("data-{}-{}", self.name(volume.ordinal), volume.generation)
     }
 
     /// The name of an instance's current PVC.
     pub(crate) fn pvc_name(&self, ordinal: Ordinal) -> String {
-        let pvc = self.instances.get(&ordinal);
-        let pvc = pvc.and_then(|instance| instance.pvc.present());
+        let pvc = self
+            .instances
+            .get(&ordinal)
+            .and_then(|instance| instance.pvc.present());
         let generation = pvc.map_or_else(|| self.record.generation(ordinal), |pvc| pvc.generation);
         format!("data-{}-{generation}", self.name(ordinal))
     }

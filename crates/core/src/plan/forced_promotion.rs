@@ -68,7 +68,8 @@ fn record_new_primary(
 ) -> Option<Record> {
     let old = observed.record.primary.as_ref()?;
     let next = approval.record_as_handled(observed.record.next());
-    let (epoch, kept) = (next.epoch, approval.gtids());
+    let epoch = next.epoch;
+    let kept = approval.gtids();
     let former = |uuid: gtid::Uuid, cause: DemotionCause| FormerPrimary {
         uuid,
         epoch,

@@ -17,9 +17,10 @@ pub(super) fn create_missing(observed: &Observed) -> Vec<Action> {
     instances_without_pod(observed)
         .filter_map(|ordinal| {
             // Adoption uses only existing volumes.
-            let generation = match is_adopting_volumes(observed) {
-                true => newest_volume_generation(observed, ordinal)?,
-                false => observed.record.generation(ordinal),
+            let generation = if is_adopting_volumes(observed) {
+                newest_volume_generation(observed, ordinal)?
+            } else {
+                observed.record.generation(ordinal)
             };
             Some(Action::CreateInstance {
                 ordinal,

@@ -117,7 +117,8 @@ fn prepare_for_writes(
     server: &Server,
     since: u64,
 ) -> PlanBuilder {
-    let (mut steps, record) = (PlanBuilder::default(), &observed.record);
+    let mut steps = PlanBuilder::default();
+    let record = &observed.record;
     let is_source =
         server.replication.is_none() && server.semi_sync == (record.k > 0).then_some(record.k);
     let members_suffice = can_members_enable_writes(observed);

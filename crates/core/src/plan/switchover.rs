@@ -103,13 +103,14 @@ pub(super) fn plan(observed: &Observed) -> PlanBuilder {
         steps.set_record(Some(abort_switchover(observed, transition)));
         return steps;
     }
-    match is_freeze_confirmed(server, transition) {
-        false => steps.send(
+    if is_freeze_confirmed(server, transition) {
+        catch_up_and_fence(observed, transition, server, &mut steps);
+    } else {
+        steps.send(
             observed,
             primary.ordinal,
             freeze_command(observed, transition),
-        ),
-        true => catch_up_and_fence(observed, transition, server, &mut steps),
+        );
     }
     steps
 }
@@ -139,13 +140,12 @@ fn freeze_command(observed: &Observed, transition: &Transition) -> AgentCommand 
 
 /// The handled requests after this switchover completes or aborts. Automatic ones are omitted.
 fn updated_handled_requests(observed: &Observed, transition: &Transition) -> Vec<String> {
-    match is_user_request(observed, &transition.id) {
-        true => {
-            let named = observed.request.as_ref().and_then(|request| request.to);
-            let to = transition.to.filter(|_| named.is_some());
-            switchover_request::handled_requests_with(observed, &transition.id, to)
-        }
-        false => observed.record.handled_requests.clone(),
+    if is_user_request(observed, &transition.id) {
+        let named = observed.request.as_ref().and_then(|request| request.to);
+        let to = transition.to.filter(|_| named.is_some());
+        switchover_request::handled_requests_with(observed, &transition.id, to)
+    } else {
+        observed.record.handled_requests.clone()
     }
 }
 

@@ -22,8 +22,12 @@ pub(crate) fn check_truncatable(
     if !foreign.is_empty() {
         return Err(TruncationBlocker::Replicated(foreign));
     }
-    let older = data.last_binlogs.iter().rev().skip(1);
-    let older = older.fold(data.relay.clone(), |all, file| all.union(&file.gtids));
+    let older = data
+        .last_binlogs
+        .iter()
+        .rev()
+        .skip(1)
+        .fold(data.relay.clone(), |all, file| all.union(&file.gtids));
     let elsewhere = errant
         .subtract(&last.gtids)
         .union(&errant.intersect(&older));
@@ -39,9 +43,10 @@ pub(crate) fn check_truncatable(
     if last.order.is_empty() {
         return Err(TruncationBlocker::OrderUnknown);
     }
-    match is_binlog_suffix(&last.order, errant) {
-        true => Ok(()),
-        false => Err(TruncationBlocker::NotAtEnd),
+    if is_binlog_suffix(&last.order, errant) {
+        Ok(())
+    } else {
+        Err(TruncationBlocker::NotAtEnd)
     }
 }
 
@@ -58,7 +63,8 @@ fn is_binlog_suffix(order: &[GtidSet], errant: &GtidSet) -> bool {
     let mut in_suffix = false;
     let mut found = GtidSet::new();
     for interval in order {
-        let (removed, retained) = (interval.intersect(errant), interval.subtract(errant));
+        let removed = interval.intersect(errant);
+        let retained = interval.subtract(errant);
         let first_removed = removed
             .intervals()
             .map(|(_, _, numbers)| numbers.first())

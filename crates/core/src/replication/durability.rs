@@ -17,7 +17,8 @@ pub(crate) fn is_member_fsynced(observed: &Observed, member: &Member) -> bool {
 
 /// Describes a pending level change; `None` if the level matches the spec.
 pub(crate) fn pending_level_reason(observed: &Observed) -> Option<Vec<Reason>> {
-    let (spec, record) = (&observed.spec, &observed.record);
+    let spec = &observed.spec;
+    let record = &observed.record;
     if spec.acknowledge == record.acknowledge && spec.acknowledge == record.enforce {
         return None;
     }

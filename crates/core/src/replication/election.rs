@@ -51,9 +51,10 @@ pub fn elect(observed: &Observed, fenced: &Fenced) -> Election {
         .filter(|m| observed.record.former_primary(m.member.uuid).is_none())
         .collect();
     let Some(gtids) = largest_received_set(observed, &eligible) else {
-        return match eligible.is_empty() {
-            true => Election::NoCandidate,
-            false => Election::Diverged(received_sets(&eligible)),
+        return if eligible.is_empty() {
+            Election::NoCandidate
+        } else {
+            Election::Diverged(received_sets(&eligible))
         };
     };
     if !gtids.contains(&observed.record.watermark) {

@@ -64,9 +64,10 @@ pub(crate) fn removal_blocker(observed: &Observed, member: &Member) -> Option<Re
 /// The number of members that must remain. A manual fence can wait until the k for the spec is met;
 /// the removal of a failed member cannot.
 pub(crate) fn required_remaining_ackers(observed: &Observed, out: Ordinal) -> usize {
-    let k = match observed.is_fence_requested(out) {
-        true => manual_fence::acks_to_preserve(observed),
-        false => observed.record.k,
+    let k = if observed.is_fence_requested(out) {
+        manual_fence::acks_to_preserve(observed)
+    } else {
+        observed.record.k
     };
     k as usize
 }

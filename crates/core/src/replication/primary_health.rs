@@ -298,13 +298,14 @@ pub fn check_failover_possible(observed: &Observed) -> Result<(), FailoverBlocke
         }
     }
     let reachable = record.ackers.len() - missing.len();
-    let by_members = match reachable >= needed.max(1) {
-        true => check_watermark(observed).and_then(|()| check_any_member_can_apply(observed)),
-        false => Err(FailoverBlocker::TooFewReplicas {
+    let by_members = if reachable >= needed.max(1) {
+        check_watermark(observed).and_then(|()| check_any_member_can_apply(observed))
+    } else {
+        Err(FailoverBlocker::TooFewReplicas {
             required: needed,
             available: reachable,
             unavailable: missing,
-        }),
+        })
     };
     match by_members {
         Err(_) if epoch_has_no_acked_commits(record) => check_any_replica_verified(observed),
@@ -357,9 +358,10 @@ fn check_watermark(observed: &Observed) -> Result<(), FailoverBlocker> {
         }
     }
     let missing = observed.record.watermark.subtract(&all);
-    match missing.is_empty() {
-        true => Ok(()),
-        false => Err(FailoverBlocker::MissingAcknowledged(missing)),
+    if missing.is_empty() {
+        Ok(())
+    } else {
+        Err(FailoverBlocker::MissingAcknowledged(missing))
     }
 }
 
@@ -375,9 +377,10 @@ fn check_any_member_can_apply(observed: &Observed) -> Result<(), FailoverBlocker
             None => return Ok(()),
         }
     }
-    match broken.is_empty() {
-        true => Ok(()),
-        false => Err(FailoverBlocker::NoWorkingApplier(broken)),
+    if broken.is_empty() {
+        Ok(())
+    } else {
+        Err(FailoverBlocker::NoWorkingApplier(broken))
     }
 }
 

@@ -18,9 +18,12 @@ pub(crate) fn is_excluded_for_lag(observed: &Observed, ordinal: Ordinal) -> bool
         .filter(|other| *other != ordinal && is_in_service(observed, *other))
         .map(|other| lag_seconds(observed, other))
         .min();
-    best_other.is_some_and(|other| match is_in_service(observed, ordinal) {
-        true => lag > limit && other <= limit,
-        false => lag > limit || other <= limit,
+    best_other.is_some_and(|other| {
+        if is_in_service(observed, ordinal) {
+            lag > limit && other <= limit
+        } else {
+            lag > limit || other <= limit
+        }
     })
 }
 

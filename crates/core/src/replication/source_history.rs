@@ -28,7 +28,6 @@ impl Witness {
 pub struct SourceGtids {
     /// Its `server_uuid`.
     pub uuid: Uuid,
-    /// `gtid_executed`.
     pub executed: GtidSet,
     /// `gtid_owned`, read first. A source sends transactions before it commits them.
     pub committing: GtidSet,

@@ -24,7 +24,6 @@ pub struct Channel {
     pub is_receiving: bool,
     /// Whether the applier is running.
     pub is_applying: bool,
-    /// `Retrieved_Gtid_Set`.
     pub retrieved: GtidSet,
     /// The last error of either thread.
     pub error: Option<String>,
@@ -88,7 +87,9 @@ impl SourceTracker {
 
     /// Adds a sample and classifies it. `obstacles` explains a channel that was not started.
     pub fn classify(&mut self, sample: &Sample, obstacles: Option<String>) -> SourceState {
-        let (at, extra, committed) = (sample.at, sample.extra_gtids(), &sample.source.executed);
+        let at = sample.at;
+        let extra = sample.extra_gtids();
+        let committed = &sample.source.executed;
         let unchanged = self.frozen.take().filter(|(gtids, _)| gtids == committed);
         self.frozen = sample
             .is_source_frozen()

@@ -15,9 +15,11 @@ use crate::replication::semisync::replica_ordinals;
 /// binlog has been sent all older ones. It must also have a GTID from that file, because its
 /// position is read after its GTIDs.
 pub(crate) fn missing_unlogged_gtids(observed: &Observed, ordinal: Ordinal) -> Option<GtidSet> {
-    let (primary, server) = (observed.primary_server()?, observed.server(ordinal)?);
+    let primary = observed.primary_server()?;
+    let server = observed.server(ordinal)?;
     let replication = server.replication_from(primary.uuid)?;
-    let (end, received) = (&primary.binlog_end, server.received());
+    let end = &primary.binlog_end;
+    let received = server.received();
     let reads_last_binlog =
         *end != BinlogCoordinates::default() && replication.position.file >= end.file;
     if !reads_last_binlog || primary.last_binlog.intersect(&received).is_empty() {

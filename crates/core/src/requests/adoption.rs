@@ -123,8 +123,11 @@ pub(crate) fn is_adopting_volumes(observed: &Observed) -> bool {
 pub(crate) fn newest_volume_generation(observed: &Observed, ordinal: Ordinal) -> Option<u32> {
     let instance = observed.instances.get(&ordinal);
     let pvc = instance.and_then(|instance| instance.pvc.present());
-    let unused = observed.unused_pvcs.present()?.iter();
-    let unused = unused.filter(|volume| volume.ordinal == ordinal);
+    let unused = observed
+        .unused_pvcs
+        .present()?
+        .iter()
+        .filter(|volume| volume.ordinal == ordinal);
     unused
         .map(|volume| volume.generation)
         .chain(pvc.map(|pvc| pvc.generation))

@@ -28,12 +28,13 @@ impl SwitchoverRequest {
             }
             [_, _, _, ..] => return Err(truncate_for_display(&tokens.join(" "))),
         };
-        match is_valid_id(id) {
-            true => Ok(Some(Self {
+        if is_valid_id(id) {
+            Ok(Some(Self {
                 id: (*id).to_owned(),
                 to,
-            })),
-            false => Err(truncate_for_display(&tokens.join(" "))),
+            }))
+        } else {
+            Err(truncate_for_display(&tokens.join(" ")))
         }
     }
 }

@@ -84,8 +84,9 @@ fn first_unhealthy_replica(observed: &Classified<'_>, primary: Ordinal) -> Optio
     // The progress of a replacement explains why the replica is being cloned.
     let replacement = replacement_reason(observed)
         .filter(|it| matches!(it, StorageReason::Replacing { blocker: None, .. }));
-    let update = replacement.map(Reason::from);
-    let update = update.or_else(|| rollout_progress(observed).map(Reason::from));
+    let update = replacement
+        .map(Reason::from)
+        .or_else(|| rollout_progress(observed).map(Reason::from));
     Some(update.into_iter().chain(reasons).collect())
 }
 
@@ -99,8 +100,11 @@ fn required_acks_change(observed: &Observed) -> Option<PendingChange> {
 
 /// The progress of a rollout, if any, which can explain an unavailable instance.
 fn rollout_progress(observed: &Observed) -> Option<PendingChange> {
-    let pods = observed.instances.values();
-    let pods: Vec<&Pod> = pods.filter_map(|state| state.pod.present()).collect();
+    let pods: Vec<&Pod> = observed
+        .instances
+        .values()
+        .filter_map(|state| state.pod.present())
+        .collect();
     let outdated = pods.iter().filter(|pod| pod.outdated).count();
     (observed.is_rolling_out && outdated > 0).then_some(PendingChange::RollingUpdate { outdated })
 }

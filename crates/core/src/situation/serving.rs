@@ -109,7 +109,8 @@ fn disk_full_reason(observed: &Classified<'_>, primary: Ordinal) -> Diagnosis {
 /// Explains why a running primary does not accept writes yet.
 fn judge_opening(observed: &Classified<'_>, server: &Server) -> Diagnosis {
     let attached = attached_ackers(observed).len();
-    let (k, desired) = (observed.record.k, desired_acks(observed.spec.replicas));
+    let k = observed.record.k;
+    let desired = desired_acks(observed.spec.replicas);
     let reason = match (
         k > 0 || desired == 0,
         attached >= k as usize,
@@ -220,10 +221,12 @@ fn judge_serving(observed: &Classified<'_>, connected: usize) -> Diagnosis {
 /// Explains why commits wait although enough members are attached.
 fn judge_missing_acks(observed: &Observed, server: &Server) -> Option<Diagnosis> {
     let responsive = responsive_ackers(observed);
-    let symptom = match may_have_enough_ackers(observed, responsive.len()) {
-        false => partition_reason(observed),
-        true if server.stalled => ServingReason::Stalled(responsive),
-        true => return None,
+    let symptom = if !may_have_enough_ackers(observed, responsive.len()) {
+        partition_reason(observed)
+    } else if server.stalled {
+        ServingReason::Stalled(responsive)
+    } else {
+        return None;
     };
     let ackers = active_ackers(observed);
     let full: Vec<_> = ackers
@@ -231,9 +234,10 @@ fn judge_missing_acks(observed: &Observed, server: &Server) -> Option<Diagnosis>
         .filter_map(|acker| degraded_reasons::full_relay_log_reason(observed, *acker))
         .collect();
     let is_throttled = !full.is_empty() && ackers.len() - full.len() < observed.record.k as usize;
-    let summary = match is_throttled {
-        true => ServingReason::RelayLogsFull,
-        false => symptom,
+    let summary = if is_throttled {
+        ServingReason::RelayLogsFull
+    } else {
+        symptom
     };
     Some(Diagnosis::new(Situation::WritesWaiting, summary).with(full))
 }

@@ -20,9 +20,10 @@ pub(super) fn judge_stale_record(observed: &Observed) -> Option<Diagnosis> {
     if version == 0
         && let Some(ordinal) = instance_with_foreign_data(observed)
     {
-        let reason = match observed.spec.adopts {
-            true => AdoptionReason::ForeignVolume(ordinal),
-            false => AdoptionReason::UnexpectedData(ordinal),
+        let reason = if observed.spec.adopts {
+            AdoptionReason::ForeignVolume(ordinal)
+        } else {
+            AdoptionReason::UnexpectedData(ordinal)
         };
         return Some(Diagnosis::new(Situation::StatusBehind, reason));
     }
@@ -66,7 +67,8 @@ fn adoption_progress(observed: &Observed) -> AdoptionReason {
         Ok(reconstructed) => reconstructed,
         Err(blocker) => return AdoptionReason::CannotAdopt(blocker),
     };
-    let (primary, version) = (reconstructed.primary().ordinal, reconstructed.version());
+    let primary = reconstructed.primary().ordinal;
+    let version = reconstructed.version();
     match observed.spec.mode {
         OperatingMode::Paused => AdoptionReason::Paused { primary, version },
         OperatingMode::Run | OperatingMode::Offline | OperatingMode::Deleting => {

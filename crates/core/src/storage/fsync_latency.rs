@@ -46,22 +46,24 @@ pub(crate) fn fsync_stalls_commits(observed: &Observed) -> bool {
 /// Reports a slow volume; `None` if it is fast, only briefly slow or unmeasured.
 pub(crate) fn slow_volume_reason(observed: &Observed, ordinal: Ordinal) -> Option<StorageReason> {
     let is_primary = observed.record.primary_ordinal() == Some(ordinal);
-    let threshold = match is_persistently_slow(observed, ordinal) {
-        true => SLOW_MILLISECONDS,
-        false => VERY_SLOW_MILLISECONDS,
+    let threshold = if is_persistently_slow(observed, ordinal) {
+        SLOW_MILLISECONDS
+    } else {
+        VERY_SLOW_MILLISECONDS
     };
     let latency =
         measured_latency(observed, ordinal).filter(|latency| latency.milliseconds >= threshold)?;
-    Some(match is_primary {
-        true => StorageReason::SlowPrimary {
+    Some(if is_primary {
+        StorageReason::SlowPrimary {
             instance: ordinal,
             latency: latency.clone(),
             alternative: acker_with_fast_volume(observed),
-        },
-        false => StorageReason::SlowReplica {
+        }
+    } else {
+        StorageReason::SlowReplica {
             instance: ordinal,
             latency: latency.clone(),
-        },
+        }
     })
 }
 

@@ -80,9 +80,10 @@ fn check_primary_has_volume_data(
         return Err(PvcDeletionBlocker::PrimaryUnreachable);
     };
     let extra = data.binlog.union(&data.relay).subtract(&primary.written());
-    match extra.is_empty() {
-        true => Ok(()),
-        false => Err(PvcDeletionBlocker::ErrantTransactions(extra)),
+    if extra.is_empty() {
+        Ok(())
+    } else {
+        Err(PvcDeletionBlocker::ErrantTransactions(extra))
     }
 }
 

@@ -149,9 +149,10 @@ fn check_instance_redundant(
             available: others,
         });
     }
-    match other_replicas_healthy(observed, ordinal) {
-        true => Ok(()),
-        false => Err(PvcReleaseBlocker::OthersUnhealthy),
+    if other_replicas_healthy(observed, ordinal) {
+        Ok(())
+    } else {
+        Err(PvcReleaseBlocker::OthersUnhealthy)
     }
 }
 
@@ -172,9 +173,10 @@ fn check_pod_deletable(
     if !observed.is_surplus(ordinal) && *observed.replica_state(ordinal) != ReplicaState::Acker {
         return Err(PvcReleaseBlocker::NotAcker);
     }
-    match observed.is_surplus(ordinal) {
-        true => Ok(()),
-        false => Err(PvcReleaseBlocker::NeedsApproval(ordinal)),
+    if observed.is_surplus(ordinal) {
+        Ok(())
+    } else {
+        Err(PvcReleaseBlocker::NeedsApproval(ordinal))
     }
 }
 

@@ -98,8 +98,10 @@ fn agent_timers(observed: &Observed) -> Vec<u64> {
         match &instance.agent {
             Seen::Present(agent) => {
                 timers.push(agent.unchanged_milliseconds);
-                let silences = agent.source_silent_milliseconds.into_iter();
-                let silences = silences.chain([agent.unresponsive_milliseconds]);
+                let silences = agent
+                    .source_silent_milliseconds
+                    .into_iter()
+                    .chain([agent.unresponsive_milliseconds]);
                 timers.extend(silences.filter(|it| *it >= UNRESPONSIVE_THRESHOLD_MILLISECONDS));
             }
             Seen::Unknown(failure) => timers.push(failure.milliseconds),

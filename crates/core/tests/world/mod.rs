@@ -372,7 +372,8 @@ impl ClusterModel {
     }
 
     fn send_command(&mut self, to: Ordinal, command: AgentCommand) {
-        let (version, enforce) = (self.observed.record.version, self.observed.record.enforce);
+        let version = self.observed.record.version;
+        let enforce = self.observed.record.enforce;
         let donor = match &command {
             AgentCommand::Clone { donor, .. } => Some(self.server(*donor).executed.clone()),
             _ => None,

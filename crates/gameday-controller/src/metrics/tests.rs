@@ -149,8 +149,8 @@ fn only_passing_same_drills_resolves_failure() {
         let reported = reported
             .values()
             .next()
-            .and_then(|reported| reported.last.as_ref());
-        let reported = reported.map(|it| it.verdict);
+            .and_then(|reported| reported.last.as_ref())
+            .map(|it| it.verdict);
         assert_eq!(reported, Some(last), "{before}, then {after:?}");
     }
 }
@@ -165,10 +165,9 @@ fn docs_list_exactly_the_exported_metrics() {
             (name, kind) => format!("| `{name}` | {kind} "),
         })
         .collect();
-    let listed = METRICS_DOC
+    let mut listed: Vec<String> = METRICS_DOC
         .lines()
-        .filter(|line| line.starts_with("| `katazuke_gameday_"));
-    let mut listed: Vec<String> = listed
+        .filter(|line| line.starts_with("| `katazuke_gameday_"))
         .map(|row| row.split_inclusive('|').take(3).collect::<String>())
         .map(|row| row.trim_end_matches('|').to_owned())
         .collect();

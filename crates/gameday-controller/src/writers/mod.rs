@@ -358,9 +358,10 @@ impl WriterTask {
     /// do not stall the runtime.
     async fn record_attempts(&self, mut attempts: mpsc::UnboundedReceiver<WriteAttempt>) {
         while let Some(attempt) = attempts.recv().await {
-            let more = match attempts.is_empty() {
-                true => FlushMode::Immediate,
-                false => FlushMode::Buffered,
+            let more = if attempts.is_empty() {
+                FlushMode::Immediate
+            } else {
+                FlushMode::Buffered
             };
             let result = match &mut lock(&self.state).phase {
                 WriterPhase::Running(recorder) => recorder.record(attempt, more),

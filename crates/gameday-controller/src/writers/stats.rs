@@ -26,9 +26,13 @@ pub(crate) fn compute_write_stats(
     let since = since.map(to_unix_micros).unwrap_or_default();
     let completed_at = |attempt: &WriteAttempt| history.to_wall_micros(attempt.ended_micros);
     // Attempts are ordered by completion time, so the scan can stop at the first older one.
-    let recent = history.attempts.iter().rev();
-    let recent = recent.take_while(|attempt| completed_at(attempt) >= since);
-    let (mut writes, mut successes) = (WriteStatistics::default(), Vec::new());
+    let recent = history
+        .attempts
+        .iter()
+        .rev()
+        .take_while(|attempt| completed_at(attempt) >= since);
+    let mut writes = WriteStatistics::default();
+    let mut successes = Vec::new();
     for attempt in recent {
         writes.attempted += 1;
         match &attempt.answer {

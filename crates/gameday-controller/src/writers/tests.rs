@@ -44,7 +44,8 @@ impl WorkloadDatabase for CountingDatabase {
         _: WriterTarget,
         _: Arc<WriteHistory>,
     ) -> BoxFuture<'static, Vec<ServerReadResult>> {
-        let (active, peak) = (self.active.clone(), self.peak.clone());
+        let active = self.active.clone();
+        let peak = self.peak.clone();
         Box::pin(async move {
             let others = active.fetch_add(1, Ordering::Relaxed);
             peak.fetch_max(others + 1, Ordering::Relaxed);

@@ -41,7 +41,8 @@ pub(crate) fn allow_game_days(api: &FakeApi) {
         }),
     );
     let generated = rcgen::generate_simple_self_signed(["katazuke-gameday".to_owned()]).unwrap();
-    let (certificate, key) = (generated.cert.pem(), generated.signing_key.serialize_pem());
+    let certificate = generated.cert.pem();
+    let key = generated.signing_key.serialize_pem();
     let credentials = [
         ("ca.crt", &certificate),
         ("tls.crt", &certificate),
@@ -59,8 +60,9 @@ pub(crate) fn allow_game_days(api: &FakeApi) {
 }
 
 fn put_secret(api: &FakeApi, name: &str, parts: &[(&str, &String)]) {
-    let parts = parts.iter();
-    let parts = parts.map(|(key, text)| ((*key).to_owned(), ByteString(text.as_bytes().to_vec())));
+    let parts = parts
+        .iter()
+        .map(|(key, text)| ((*key).to_owned(), ByteString(text.as_bytes().to_vec())));
     let mut secret = Secret {
         data: Some(parts.collect()),
         ..Secret::default()
@@ -155,7 +157,8 @@ impl FakeAgent {
             id, server, fault, ..
         } = injection;
         let recorded = is_fault_recorded(&self.api, &self.instance, &server, None);
-        let (at, mut cluster) = (self.ordinal(), self.cluster.lock().unwrap());
+        let at = self.ordinal();
+        let mut cluster = self.cluster.lock().unwrap();
         if !recorded {
             cluster.unrecorded.push(id.clone());
         }

@@ -36,7 +36,8 @@ impl ControllerProcess {
         name: &str,
         history: Option<PathBuf>,
     ) -> Self {
-        let (border, metrics) = (CrashInjector::default(), Metrics::new());
+        let border = CrashInjector::default();
+        let metrics = Metrics::new();
         let term = CurrentTerm::new(LeaderTerm::inactive());
         let gate = LeaderOnlyLayer {
             term: term.clone(),

@@ -68,7 +68,8 @@ async fn crash_at_every_step(drills: Value) {
         }
     }
     let count = |verdict: &str| verdicts.iter().filter(|actual| **actual == verdict).count();
-    let (passed, aborted) = (count("Pass"), count("Aborted"));
+    let passed = count("Pass");
+    let aborted = count("Aborted");
     println!("{passed} passed, {aborted} aborted, of {}", verdicts.len());
     assert!(aborted > 5 && passed > 5, "{verdicts:?}");
 }

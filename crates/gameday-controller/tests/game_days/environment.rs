@@ -21,7 +21,6 @@ const RESTART_DURATION: Duration = Duration::from_secs(4);
 /// The timeout of every wait.
 const WAIT_TIMEOUT: Duration = Duration::from_hours(2);
 
-/// An instance.
 pub(crate) struct FakeInstance {
     pub(crate) name: String,
     /// Increases with each mysqld start.
@@ -111,9 +110,10 @@ impl FakeCluster {
     /// The cluster status for this spec generation.
     fn status(&self, generation: &Value) -> Value {
         let is_healthy = (0..self.servers.len()).all(|ordinal| self.is_serving(ordinal));
-        let (situation, ready) = match is_healthy {
-            true => ("Healthy", "True"),
-            false => ("Degraded", "False"),
+        let (situation, ready) = if is_healthy {
+            ("Healthy", "True")
+        } else {
+            ("Degraded", "False")
         };
         let at = "2026-01-01T00:00:00Z";
         json!({
@@ -150,7 +150,8 @@ impl TestEnvironment {
             password: "app".to_owned(),
             operator: FakeOperator::default(),
         };
-        let (api, cluster) = (FakeApi::default(), Arc::new(Mutex::new(cluster)));
+        let api = FakeApi::default();
+        let cluster = Arc::new(Mutex::new(cluster));
         super::agents::allow_game_days(&api);
         super::operator::allow_operator_faults(&api);
         let task = tokio::spawn(simulate_cluster(api.clone(), cluster.clone(), started));
@@ -235,8 +236,10 @@ impl TestEnvironment {
     /// The object, reason and message of every Event, in order.
     pub(crate) fn events(&self) -> Vec<String> {
         self.api.with_store(|store| {
-            let created = store.history.iter();
-            let created = created.filter(|it| it.key.plural == "events" && it.kind == "ADDED");
+            let created = store
+                .history
+                .iter()
+                .filter(|it| it.key.plural == "events" && it.kind == "ADDED");
             let line = |event: &Value| {
                 let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
                 let object = text(&event["regarding"]["name"]);
@@ -281,7 +284,6 @@ async fn simulate_cluster(api: FakeApi, cluster: Arc<Mutex<FakeCluster>>, starte
     }
 }
 
-/// Replaces a deleted Pod.
 fn replace_deleted_pod(api: &FakeApi, cluster: &mut FakeCluster, at: usize) {
     let name = cluster.servers[at].name.clone();
     let pod = api.get("pods", NAMESPACE, &name);

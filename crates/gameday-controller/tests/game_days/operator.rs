@@ -50,22 +50,23 @@ impl FakeOperator {
             self.ended.push(id);
             self.process_generation += u32::from(fault == OperatorFault::LoseLease);
         }
-        let started = request.filter(|request| {
-            let is_known = self.active.is_some() || self.ended.contains(&request.id);
-            !is_known && request.server == self.name()
-        });
-        let started = started.map(
-            |FaultInjection {
-                 id, server, fault, ..
-             }| {
-                let until = now + Duration::from_secs(fault.seconds().into());
-                self.active = Some((id, fault, until));
-                (
-                    format!("{fault:?}"),
-                    is_fault_recorded(api, "operator", &server, None),
-                )
-            },
-        );
+        let started = request
+            .filter(|request| {
+                let is_known = self.active.is_some() || self.ended.contains(&request.id);
+                !is_known && request.server == self.name()
+            })
+            .map(
+                |FaultInjection {
+                     id, server, fault, ..
+                 }| {
+                    let until = now + Duration::from_secs(fault.seconds().into());
+                    self.active = Some((id, fault, until));
+                    (
+                        format!("{fault:?}"),
+                        is_fault_recorded(api, "operator", &server, None),
+                    )
+                },
+            );
         self.publish_faults(api);
         started
     }

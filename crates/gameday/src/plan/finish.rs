@@ -115,7 +115,8 @@ pub(super) fn plan_fault_revert(observed: &Observed, mut status: GameDayRunStatu
     let is_in_time = deadline.is_some_and(|deadline| observed.now < deadline.at);
     // Do not wait for an unreachable agent if the fault was instantaneous.
     let has_timer = deadline.is_some_and(|deadline| deadline.has_timer);
-    let (mut faulted, mut unconfirmed) = (None, Vec::new());
+    let mut faulted = None;
+    let mut unconfirmed = Vec::new();
     for instance in observed.instances() {
         match &instance.agent {
             AgentFaultStatus::Reachable(faults)
@@ -224,7 +225,8 @@ fn apply_verification_result(
     result: &VerificationResult,
 ) {
     let VerificationResult { writes, invariants } = result;
-    let (mut unmet, mut verdict) = (Vec::new(), status.verdict);
+    let mut unmet = Vec::new();
+    let mut verdict = status.verdict;
     unmet.extend(
         invariants
             .iter()
@@ -241,11 +243,13 @@ fn apply_verification_result(
         verdict = unmet.first().map_or(verdict, |_| Some(Verdict::Invalid));
     }
     let describe = |invariant: &Invariant| format!("{}: {}", invariant.name, invariant.why);
-    let findings = unmet.iter().map(|invariant| {
-        let drill = drill_for_lost_write(status, invariant.since.as_ref());
-        build_finding(observed, drill, describe(invariant))
-    });
-    let findings: Vec<Finding> = findings.collect();
+    let findings: Vec<Finding> = unmet
+        .iter()
+        .map(|invariant| {
+            let drill = drill_for_lost_write(status, invariant.since.as_ref());
+            build_finding(observed, drill, describe(invariant))
+        })
+        .collect();
     status.why = unmet
         .first()
         .map(|invariant| describe(invariant))

@@ -88,12 +88,15 @@ fn detect_unrelated_failure(
 ) -> UnrelatedFailure {
     let planned = record.faults.last().map(|fault| &fault.planned_at);
     let is_injected = |fault: &FaultRecord| fault.injected_at.is_some();
-    let wave = record.faults.iter();
-    let mut wave = wave.filter(|fault| Some(&fault.planned_at) == planned);
+    let mut wave = record
+        .faults
+        .iter()
+        .filter(|fault| Some(&fault.planned_at) == planned);
     if wave.clone().any(is_injected) {
         return UnrelatedFailure::Absent;
     }
-    let (before, current) = (record.primary_before.as_str(), cluster.primary.as_deref());
+    let before = record.primary_before.as_str();
+    let current = cluster.primary.as_deref();
     // The primary may legitimately change between the waves of a drill.
     let primary_changed = current != Some(before) && !record.faults.iter().any(is_injected);
     let primary_change = primary_changed.then(|| {
@@ -143,7 +146,8 @@ fn injection_action(
     id: String,
     cluster: &ObservedCluster,
 ) -> Action {
-    let (instance, target_id) = (fault.instance.clone(), fault.hits.clone());
+    let instance = fault.instance.clone();
+    let target_id = fault.hits.clone();
     let cluster_uid = cluster.uid.clone();
     match method.for_target(&instance) {
         InjectionMethod::DeletePod => Action::DeletePod {

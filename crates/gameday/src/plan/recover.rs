@@ -158,11 +158,9 @@ fn early_fault_end_reason(drill: &Drill, record: &DrillRecord) -> Option<String>
     // Allow for both timestamps being truncated to seconds.
     let is_short = lasted + SignedDuration::from_secs(1) < lasts;
     is_short.then(|| {
-        let (name, lasted, lasts) = (
-            &record.name,
-            format_duration(lasted),
-            format_duration(lasts),
-        );
+        let name = &record.name;
+        let lasted = format_duration(lasted);
+        let lasts = format_duration(lasts);
         format!("Drill {name} is inconclusive: its fault ended after {lasted} of {lasts}.")
     })
 }

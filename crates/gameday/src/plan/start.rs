@@ -29,8 +29,10 @@ pub(super) fn plan_waiting(
     let wait_reason = if observed.run.spec.waits_for_approval() {
         Some("Waiting for approval. Set spec.approved to true to start the run.".to_owned())
     } else {
-        let preceding = observed.preceding_run.as_ref();
-        let preceding = preceding.map(|run| format!("Waiting for run {run} on the same cluster."));
+        let preceding = observed
+            .preceding_run
+            .as_ref()
+            .map(|run| format!("Waiting for run {run} on the same cluster."));
         preceding.or_else(|| maintenance_reason(observed))
     };
     if wait_reason.is_none() {

@@ -129,8 +129,10 @@ fn fail_passed_drill(
 
 /// The time at which the run started waiting for a steady cluster.
 fn stabilization_start_time(status: &GameDayRunStatus) -> Option<Timestamp> {
-    let last = status.drills.last();
-    let last = last.and_then(|drill| drill.healthy_at.as_ref());
+    let last = status
+        .drills
+        .last()
+        .and_then(|drill| drill.healthy_at.as_ref());
     last.or(status.started_at.as_ref()).map(|at| at.0)
 }
 

@@ -5,9 +5,10 @@ pub(super) fn escape(text: &str) -> String {
     let mut escaped = String::new();
     let mut only_digits = true;
     for character in single_line(text).chars() {
-        let starts_list = match escaped.is_empty() {
-            true => matches!(character, '-' | '+'),
-            false => only_digits && matches!(character, '.' | ')'),
+        let starts_list = if escaped.is_empty() {
+            matches!(character, '-' | '+')
+        } else {
+            only_digits && matches!(character, '.' | ')')
         };
         if starts_list || "\\`*_[]<>|&#~$".contains(character) {
             escaped.push('\\');

@@ -276,8 +276,10 @@ fn prunes_history_per_verdict_group() {
         day.now = day.created + jiff::SignedDuration::from_hours(hour);
         actions.extend(reconcile_until_idle(&mut day, verdict));
     }
-    let deleted = actions.iter().filter(|line| line.starts_with("delete"));
-    let deleted: Vec<&String> = deleted.collect();
+    let deleted: Vec<&String> = actions
+        .iter()
+        .filter(|line| line.starts_with("delete"))
+        .collect();
     assert_eq!(deleted, ["delete weekly-29453880"]);
     let kept = day.runs.iter().filter_map(|run| run.verdict);
     let expected = [

@@ -87,7 +87,8 @@ impl ClusterModel {
         let FaultInjection {
             id, server, fault, ..
         } = injection;
-        let (back_at, now) = (self.now + self.restart_duration, self.now);
+        let back_at = self.now + self.restart_duration;
+        let now = self.now;
         let description = format!("{fault:?} {instance}");
         let target = &mut self.servers[ordinal];
         let is_duplicate =

@@ -336,7 +336,8 @@ impl ClusterModel {
 
     /// Executes and lists actions until the planner waits, finishes or repeats itself.
     pub fn settle(&mut self) -> Vec<String> {
-        let (mut output, mut last) = (Vec::new(), None);
+        let mut output = Vec::new();
+        let mut last = None;
         for _ in 0..50 {
             match plan(&self.observe()) {
                 PlanStep::Execute(action) if last.as_ref() == Some(&action) => return output,
@@ -360,7 +361,8 @@ impl ClusterModel {
     /// Runs to completion and returns a timed transcript without retries.
     pub fn run_to_completion(&mut self) -> String {
         let started = self.now;
-        let (mut transcript, mut before) = (String::new(), String::new());
+        let mut transcript = String::new();
+        let mut before = String::new();
         for _ in 0..7200 {
             for line in self.settle() {
                 if std::mem::replace(&mut before, line.clone()) == line {

@@ -32,8 +32,8 @@ impl OperatorModel {
         let request = self
             .request
             .as_ref()
-            .filter(|request| request.server == process_id);
-        let request = request.filter(|request| !self.ended.contains(&request.id));
+            .filter(|request| request.server == process_id)
+            .filter(|request| !self.ended.contains(&request.id));
         match request.map(|request| (request.id.clone(), request.fault)) {
             Some((_, OperatorFault::CrashBeforeWrite | OperatorFault::CrashAfterWrite)) => {
                 self.process_generation += 1;

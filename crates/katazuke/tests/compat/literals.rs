@@ -27,7 +27,8 @@ fn crates() -> &'static Path {
 
 #[test]
 fn reasons_match_baseline() {
-    let (file, source) = ("status/reasons.txt", shipped_source(crates()));
+    let file = "status/reasons.txt";
+    let source = shipped_source(crates());
     let released = compat::read(file);
     let is_present = |reason: &&str| source.contains(&format!("\"{reason}\""));
     compat::assert_lines(file, released.lines().filter(is_present));

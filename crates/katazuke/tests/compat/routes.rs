@@ -19,8 +19,10 @@ type Route = (String, String, Value, u16);
 
 fn routes(listener: &str) -> Vec<Route> {
     let releases = compat::load_each::<BTreeMap<String, Vec<Route>>>("routes.yaml").into_iter();
-    let routes = releases.filter_map(|mut release| release.remove(listener));
-    let routes: Vec<Route> = routes.flatten().collect();
+    let routes: Vec<Route> = releases
+        .filter_map(|mut release| release.remove(listener))
+        .flatten()
+        .collect();
     assert!(!routes.is_empty(), "the baseline has no {listener} routes");
     routes
 }

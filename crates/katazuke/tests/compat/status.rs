@@ -12,7 +12,8 @@ fn observations() -> Vec<Observed> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let read = |path: &Path| std::fs::read_to_string(path).unwrap();
     let parse = |text: &str| notation::parse_snapshot(text).expect(text);
-    let files = root.join("../core/tests/scenarios").read_dir().unwrap();
+    let topics = root.join("../core/tests/scenarios").read_dir().unwrap();
+    let files = topics.flat_map(|topic| topic.unwrap().path().read_dir().unwrap());
     let scenarios = files.map(|file| {
         let text = read(&file.unwrap().path());
         parse(text.split_once("\n---\n").unwrap().0)

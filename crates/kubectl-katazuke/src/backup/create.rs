@@ -77,8 +77,10 @@ impl Operation for MySQLBackup {
             return Progress::Running("Waiting for the operator.".to_owned());
         };
         let name = self.name_any();
-        let message = status.message.clone();
-        let message = message.unwrap_or_else(|| format!("The phase is {}.", status.phase));
+        let message = status
+            .message
+            .clone()
+            .unwrap_or_else(|| format!("The phase is {}.", status.phase));
         let verification = status.verification.as_ref().map(|it| it.result);
         match status.phase {
             BackupPhase::Pending | BackupPhase::Running => Progress::Running(message),

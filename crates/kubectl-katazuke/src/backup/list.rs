@@ -126,9 +126,10 @@ fn format_stored(backups: &[StoredBackup]) -> String {
             backup.verification.to_string(),
         ]
     }));
-    let note = match backups.len() < LISTED_BACKUPS_MAX {
-        true => "",
-        false => "The store may have older backups.\n",
+    let note = if backups.len() < LISTED_BACKUPS_MAX {
+        ""
+    } else {
+        "The store may have older backups.\n"
     };
     format!("\n{}{note}", format_table(&rows))
 }

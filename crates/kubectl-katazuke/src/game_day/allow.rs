@@ -57,8 +57,8 @@ pub(super) async fn run(
          #   kubectl --namespace {namespace} patch mysqlclusters.mysql.katazuke.dev {cluster} --type merge --patch '{{\"spec\":{{\"gameDays\":{{\"blastClassMax\":3}}}}}}'\n"
     );
     for object in &objects {
-        let object = serde_yaml_ng::to_string(object);
-        let object = object.map_err(|error| serialization_error(&error))?;
+        let object =
+            serde_yaml_ng::to_string(object).map_err(|error| serialization_error(&error))?;
         text.push_str("---\n");
         text.push_str(&object);
     }

@@ -24,16 +24,16 @@ pub(super) async fn run(
              {name}"
         )));
     };
-    let (name, status) = (run.name_any(), run.status.clone().unwrap_or_default());
-    match invocation.is_json() {
-        true => print_json(out, &run_to_json(run)).await?,
-        false => {
-            print_text(
-                out,
-                &gameday::report::render_markdown(&name, &run.spec, &status),
-            )
-            .await?;
-        }
+    let name = run.name_any();
+    let status = run.status.clone().unwrap_or_default();
+    if invocation.is_json() {
+        print_json(out, &run_to_json(run)).await?;
+    } else {
+        print_text(
+            out,
+            &gameday::report::render_markdown(&name, &run.spec, &status),
+        )
+        .await?;
     }
     Ok(ExitStatus::Success)
 }

@@ -46,18 +46,16 @@ pub(super) async fn run(
         print_json(out, &run_to_json(&created)).await?;
         return Ok(ExitStatus::Success);
     }
-    let (run, cluster, seed) = (
-        created.name_any(),
-        &created.spec.run.cluster,
-        created.spec.seed,
-    );
-    let drills = created
+    let run = created.name_any();
+    let cluster = &created.spec.run.cluster;
+    let seed = created.spec.seed;
+    let drills: Vec<&str> = created
         .spec
         .run
         .drills
         .iter()
-        .map(|drill| drill.name.as_str());
-    let drills: Vec<&str> = drills.collect();
+        .map(|drill| drill.name.as_str())
+        .collect();
     let steady_for = &created.spec.run.steady_for;
     let message = format!(
         "Created run {run}. It injects faults into {cluster} once its safety checks pass \
@@ -83,9 +81,10 @@ fn refusal_reason(game_day: &GameDay) -> Option<&str> {
 
 fn game_day_not_found(name: &str, namespace: &str, game_days: &[GameDay]) -> PluginError {
     let names: Vec<String> = game_days.iter().map(ResourceExt::name_any).collect();
-    let available = match names.is_empty() {
-        true => "the namespace has no GameDays".to_owned(),
-        false => format!("available: {}", names.join(", ")),
+    let available = if names.is_empty() {
+        "the namespace has no GameDays".to_owned()
+    } else {
+        format!("available: {}", names.join(", "))
     };
     PluginError::not_found(format!(
         "GameDay {name} not found in namespace {namespace}; {available}"

@@ -41,7 +41,8 @@ pub(super) async fn run(
         if !run.spec.stop {
             backend.stop_run(run).await?;
         }
-        let (name, cluster) = (run.name_any(), &run.spec.run.cluster);
+        let name = run.name_any();
+        let cluster = &run.spec.run.cluster;
         let message = format!(
             "Stop requested for {name}: its faults in {cluster} will be reverted. View the \
              report: kubectl katazuke gameday report {name} --namespace {namespace}\n"

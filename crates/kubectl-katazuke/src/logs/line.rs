@@ -102,9 +102,10 @@ fn format_fields(fields: &Map<String, Value>) -> String {
 }
 
 fn quote_if_needed(text: &str) -> String {
-    match text.contains(' ') || text.is_empty() {
-        true => format!("\"{text}\""),
-        false => text.to_owned(),
+    if text.contains(' ') || text.is_empty() {
+        format!("\"{text}\"")
+    } else {
+        text.to_owned()
     }
 }
 

@@ -210,10 +210,11 @@ async fn collect_logs(
 }
 
 fn restart_count(pod: &Value, container: &str) -> i64 {
-    let statuses = pod
+    let mut statuses = pod
         .pointer("/status/containerStatuses")
-        .and_then(Value::as_array);
-    let mut statuses = statuses.into_iter().flatten();
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
     let container_status =
         statuses.find(|status| status.get("name").and_then(Value::as_str) == Some(container));
     let count = container_status.and_then(|status| status.get("restartCount")?.as_i64());

@@ -87,9 +87,12 @@ fn redact_annotations(map: Map<String, Value>) -> Map<String, Value> {
         domain == api::GROUP || (kubernetes && domain != "kubectl.kubernetes.io")
     };
     map.into_iter()
-        .map(|(key, value)| match is_known(&key) {
-            true => (key, redact_object(value)),
-            false => (key, REDACTED.into()),
+        .map(|(key, value)| {
+            if is_known(&key) {
+                (key, redact_object(value))
+            } else {
+                (key, REDACTED.into())
+            }
         })
         .collect()
 }
@@ -168,9 +171,10 @@ fn redact_jwts(line: &str) -> String {
     let rest = &line[at..];
     let is_part = |c: char| c.is_ascii_alphanumeric() || "-_.=".contains(c);
     let end = rest.find(|c| !is_part(c)).unwrap_or(rest.len());
-    match end > 40 {
-        true => format!("{}{REDACTED}{}", &line[..at], redact_jwts(&rest[end..])),
-        false => format!("{}{}", &line[..at + 3], redact_jwts(&rest[3..])),
+    if end > 40 {
+        format!("{}{REDACTED}{}", &line[..at], redact_jwts(&rest[end..]))
+    } else {
+        format!("{}{}", &line[..at + 3], redact_jwts(&rest[3..]))
     }
 }
 

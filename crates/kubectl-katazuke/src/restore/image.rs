@@ -53,8 +53,10 @@ fn stored_series(source: &MySQLCluster) -> &[BackupSeries] {
 
 /// Returns the position of the series whose backup the restore starts from.
 fn series_index(all: &[BackupSeries], target: &RestoreSpec, id: Option<&str>) -> Option<usize> {
-    let time = target.time.as_ref();
-    let time = time.and_then(|text| text.parse::<Timestamp>().ok());
+    let time = target
+        .time
+        .as_ref()
+        .and_then(|text| text.parse::<Timestamp>().ok());
     let found = match (id, time) {
         _ if all.len() < 2 => None,
         (Some(id), _) => all.iter().rposition(|it| it.first_id.as_str() <= id),
@@ -117,7 +119,8 @@ async fn find_id(backend: &impl Backend, source: &MySQLCluster, backup: &str) ->
 
 fn describe(series: &BackupSeries) -> String {
     let image = series.image.as_deref().unwrap_or("unknown image");
-    let (version, since) = (&series.version, series.first_taken_at.0);
+    let version = &series.version;
+    let since = series.first_taken_at.0;
     printable(&format!("{version} ({image}, since {since})"))
 }
 
@@ -173,9 +176,10 @@ pub(super) fn apply(
 }
 
 fn loose(key: String) -> String {
-    match key.to_ascii_lowercase().starts_with("loose") {
-        true => key,
-        false => format!("loose_{key}"),
+    if key.to_ascii_lowercase().starts_with("loose") {
+        key
+    } else {
+        format!("loose_{key}")
     }
 }
 

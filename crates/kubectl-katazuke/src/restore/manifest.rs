@@ -22,7 +22,8 @@ pub(super) fn build(
     args: &RestoreArgs,
     target: RestoreSpec,
 ) -> Result<(MySQLCluster, Vec<String>), PluginError> {
-    let (name, source_name) = (&args.name, source.name_any());
+    let name = &args.name;
+    let source_name = source.name_any();
     let backup = backup_spec(source)?;
     let path = [source.namespace(), Some(source.name_any()), source.uid()];
     let restore = RestoreSpec {
@@ -132,8 +133,10 @@ fn rename_in_selectors(template: &mut PodTemplate, old: &str, new: &str) {
     if let Some(rules) = affinity.and_then(|it| it.pod_anti_affinity.as_mut()) {
         let required = &mut rules.required_during_scheduling_ignored_during_execution;
         let preferred = &mut rules.preferred_during_scheduling_ignored_during_execution;
-        let preferred = preferred.iter_mut().flatten();
-        let preferred = preferred.map(|weighted| &mut weighted.pod_affinity_term);
+        let preferred = preferred
+            .iter_mut()
+            .flatten()
+            .map(|weighted| &mut weighted.pod_affinity_term);
         for term in required.iter_mut().flatten().chain(preferred) {
             rename_in_selector(term.label_selector.as_mut(), old, new);
         }
@@ -146,10 +149,16 @@ fn rename_in_selectors(template: &mut PodTemplate, old: &str, new: &str) {
 fn rename_in_selector(selector: Option<&mut LabelSelector>, old: &str, new: &str) {
     let Some(selector) = selector else { return };
     let names_cluster = |key: &str| NAME_LABELS.contains(&key);
-    let labels = selector.match_labels.iter_mut().flatten();
-    let labels = labels.filter_map(|(key, value)| names_cluster(key).then_some(value));
-    let expressions = selector.match_expressions.iter_mut().flatten();
-    let expressions = expressions.filter(|expression| names_cluster(&expression.key));
+    let labels = selector
+        .match_labels
+        .iter_mut()
+        .flatten()
+        .filter_map(|(key, value)| names_cluster(key).then_some(value));
+    let expressions = selector
+        .match_expressions
+        .iter_mut()
+        .flatten()
+        .filter(|expression| names_cluster(&expression.key));
     let values = expressions.flat_map(|expression| expression.values.iter_mut().flatten());
     for value in labels.chain(values).filter(|value| *value == old) {
         new.clone_into(value);

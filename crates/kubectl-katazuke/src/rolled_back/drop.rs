@@ -40,7 +40,8 @@ pub(super) async fn run(
                    Dropping it deletes them permanently.\n";
     print_text(out, warning).await?;
     if !yes {
-        let (cluster, namespace) = (&selector.cluster, &invocation.namespace);
+        let cluster = &selector.cluster;
+        let namespace = &invocation.namespace;
         return Err(PluginError::refused(format!(
             "nothing was deleted; to confirm, run: kubectl katazuke rolled-back drop {cluster} \
              {} {} --namespace {namespace} --yes",

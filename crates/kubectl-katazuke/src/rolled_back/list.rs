@@ -84,8 +84,10 @@ fn rows_from_status(resource: &MySQLCluster) -> (Vec<RollbackArchiveRow>, Vec<(S
 
 fn row_from_listing(instance: &str, listing: RollbackArchiveListing) -> RollbackArchiveRow {
     let RollbackArchiveListing { archive, files } = listing;
-    let at = archive.at_seconds.and_then(|at| i64::try_from(at).ok());
-    let at = at.and_then(|at| Timestamp::from_second(at).ok());
+    let at = archive
+        .at_seconds
+        .and_then(|at| i64::try_from(at).ok())
+        .and_then(|at| Timestamp::from_second(at).ok());
     RollbackArchiveRow {
         instance: instance.to_owned(),
         id: archive.name,
@@ -142,8 +144,9 @@ fn format_archives(
 
 fn format_retention(retention: &str) -> String {
     let number = retention.trim_end_matches(|unit: char| unit.is_ascii_alphabetic());
-    match number.bytes().all(|digit| digit == b'0') {
-        true => "Archives are kept indefinitely (spec.rebuild.keepArchiveFor)\n".to_owned(),
-        false => format!("Archives are deleted after {retention} (spec.rebuild.keepArchiveFor)\n"),
+    if number.bytes().all(|digit| digit == b'0') {
+        "Archives are kept indefinitely (spec.rebuild.keepArchiveFor)\n".to_owned()
+    } else {
+        format!("Archives are deleted after {retention} (spec.rebuild.keepArchiveFor)\n")
     }
 }

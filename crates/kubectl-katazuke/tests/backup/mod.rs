@@ -248,23 +248,24 @@ async fn restore_across_an_upgrade_uses_the_image_of_the_backup() {
         let (cluster, _) = Box::pin(dry_run(&format!("a --from upgraded {target}"))).await;
         let is_older = image != "mysql:9.7";
         assert_eq!(cluster.spec.image, image, "{target}");
-        let expected = match is_older {
-            true => json!([
+        let expected = if is_older {
+            json!([
                 [
                     "loose-a",
                     "loose_connection_memory_status_limit",
                     "loose_max_connections"
                 ],
                 ["validate_password"]
-            ]),
-            false => json!([
+            ])
+        } else {
+            json!([
                 [
                     "connection_memory_status_limit",
                     "loose-a",
                     "max_connections"
                 ],
                 ["validate_password", "replication_applier_metrics"]
-            ]),
+            ])
         };
         let keys: Vec<_> = cluster.spec.config.keys().collect();
         assert_eq!(json!([keys, cluster.spec.components]), expected, "{target}");

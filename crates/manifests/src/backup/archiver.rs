@@ -67,7 +67,8 @@ fn pod_template(
     backup: &ValidatedBackup,
     agent_image: &str,
 ) -> PodTemplateSpec {
-    let (namespace, name) = (&cluster.namespace, &cluster.name);
+    let namespace = &cluster.namespace;
+    let name = &cluster.name;
     let mut pod = BackupPod::new(cluster, Component::Archiver, agent_image);
     pod.keep_only_node_constraints();
     pod.spec.init_containers = None;

@@ -31,9 +31,7 @@ const DO_NOT_EVICT: [(&str, &str); 2] = [
 /// The MySQLBackup that a Job executes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupRequest {
-    /// Its name.
     pub name: String,
-    /// Its UID.
     pub uid: String,
     /// Ordinals of the instances to clone from, in order of preference.
     pub donors: Vec<u32>,

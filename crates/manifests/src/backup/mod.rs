@@ -38,11 +38,8 @@ pub const TRIGGER: &str = "mysql.katazuke.dev/trigger";
 pub struct ValidatedBackup {
     /// The fields as written.
     pub spec: BackupSpec,
-    /// `keepFor`.
     pub keep_for_seconds: u64,
-    /// `archiveEvery`.
     pub archive_every_seconds: u64,
-    /// `verifyEvery`.
     pub verify_every_seconds: u64,
 }
 
@@ -62,7 +59,9 @@ pub fn automatic_backup(cluster: &ValidatedCluster, name: String, trigger: &str)
 
 /// The `--cluster` argument, which selects the cluster's prefix in the store.
 fn cluster_argument(cluster: &ValidatedCluster) -> String {
-    let (namespace, name, uid) = (&cluster.namespace, &cluster.name, &cluster.uid);
+    let namespace = &cluster.namespace;
+    let name = &cluster.name;
+    let uid = &cluster.uid;
     format!("--cluster={namespace}/{name}/{uid}")
 }
 

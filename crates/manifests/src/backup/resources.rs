@@ -94,8 +94,10 @@ pub(super) fn archiver(instance: &ContainerResources) -> ContainerResources {
     let mut limits = quantities([("cpu", ARCHIVER_CPU_LIMIT.max), ("memory", "256Mi")]);
     // A limit of zero means no limit, and a limit must not be below its request.
     let request = requests.get("cpu").and_then(to_nano_units);
-    let cpu = instance.limits.get("cpu");
-    let cpu = cpu.filter(|limit| to_nano_units(limit) >= request);
+    let cpu = instance
+        .limits
+        .get("cpu")
+        .filter(|limit| to_nano_units(limit) >= request);
     limits.extend(cpu.map(|limit| ("cpu".to_owned(), ARCHIVER_CPU_LIMIT.of(limit))));
     ContainerResources { requests, limits }
 }

@@ -115,10 +115,8 @@ fn objects_match_snapshots() {
 
 #[test]
 fn backup_and_restore_add_config_keys_and_restart_no_instance() {
-    let (plain, full) = (
-        validate(&resource(&json!({}))).unwrap(),
-        with_store(&bucket()),
-    );
+    let plain = validate(&resource(&json!({}))).unwrap();
+    let full = with_store(&bucket());
     let instance = InstanceGeneration {
         ordinal: 0,
         generation: 0,
@@ -336,7 +334,8 @@ fn the_archivers_variables_survive_server_side_apply() {
 
 #[test]
 fn autoscalers_leave_jobs_alone_unless_the_user_allows_it() {
-    let (karpenter, autoscaler) = ("karpenter.sh/do-not-disrupt", labels::SAFE_TO_EVICT);
+    let karpenter = "karpenter.sh/do-not-disrupt";
+    let autoscaler = labels::SAFE_TO_EVICT;
     let allowed = json!({karpenter: "false", autoscaler: "true"});
     for (annotations, expected) in [
         (json!({}), json!({karpenter: "true", autoscaler: "false"})),

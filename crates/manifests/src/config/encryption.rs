@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use api::{option_name, setting_stem};
+use api::setting_stem;
+use mycnf::option_name;
 
 use super::plugins::{self, COMPONENTS_OPTION};
 use crate::validate::{InvalidField, ValidatedCluster};

@@ -1,9 +1,10 @@
 //! Selects the server settings from an option file that may have been written for another host.
 //! Messages do not quote lines, because an option file can contain passwords.
 
-use super::option_file::{self, Line};
 use super::{abbreviate, check_allowed, check_supported, is_option_name, variable_name};
-use api::{ClusterWarning, image_series, is_enforced_value, option_name};
+use api::{ClusterWarning, image_series, is_enforced_value};
+use mycnf::Line;
+use mycnf::option_name;
 use std::collections::BTreeMap;
 
 const FILE_BYTES_MAX: usize = 64 * 1024;
@@ -64,7 +65,7 @@ pub(super) fn import(text: &str, image: &str) -> ImportedFile {
     }
     // A fragment without a header counts as [mysqld].
     let mut in_server_group = true;
-    for (line, number) in option_file::parse(text).zip(1..) {
+    for (line, number) in mycnf::parse(text).zip(1..) {
         let result = match line {
             Line::Group(group) => file
                 .enter_group(&group, image, number)
@@ -151,8 +152,11 @@ fn repeated_value(name: &str, earlier: &str, later: String) -> String {
             if !later.split(',').any(|flag| flag == "default") =>
         {
             // A single value must not set a flag twice.
-            let flags = earlier.split(',').chain(later.split(','));
-            let flags: BTreeMap<_, _> = flags.map(|flag| (flag.split('=').next(), flag)).collect();
+            let flags: BTreeMap<_, _> = earlier
+                .split(',')
+                .chain(later.split(','))
+                .map(|flag| (flag.split('=').next(), flag))
+                .collect();
             flags.into_values().collect::<Vec<_>>().join(",")
         }
         _ => later,

@@ -2,7 +2,8 @@
 //! runs until they fill up.
 
 use crate::quantity;
-use api::{ClusterWarning, ContainerResources, option_name};
+use api::{ClusterWarning, ContainerResources};
+use mycnf::option_name;
 use std::collections::BTreeMap;
 use wire::variables::parse_size;
 

@@ -3,13 +3,11 @@
 mod encryption;
 mod import;
 mod memory;
-mod option_file;
 mod plugins;
 
 use crate::validate::{InvalidField, ValidatedCluster};
-use api::{
-    ClusterWarning, is_enforced_value, managed_setting, option_name, removed_setting, setting_stem,
-};
+use api::{ClusterWarning, is_enforced_value, managed_setting, removed_setting, setting_stem};
+use mycnf::option_name;
 use std::collections::BTreeMap;
 
 pub(crate) use plugins::{COMPONENTS_OPTION, component_list, is_component_name};
@@ -56,8 +54,10 @@ pub fn resolve_config(
         .keys()
         .map(|key| variable_name(key))
         .collect();
-    let inherited = file.settings.into_iter();
-    let inherited = inherited.filter(|(variable, _)| !overridden.contains(variable));
+    let inherited = file
+        .settings
+        .into_iter()
+        .filter(|(variable, _)| !overridden.contains(variable));
     let mut settings: BTreeMap<String, String> = inherited.map(|(_, setting)| setting).collect();
     settings.extend(cluster.config.clone());
     errors.extend(encryption::check(&settings, cluster));
@@ -107,11 +107,12 @@ fn is_option_name(key: &str) -> bool {
 /// Returns a name that is equal for all keys that set the same variable.
 fn variable_name(key: &str) -> String {
     let name = option_name(key);
-    match name.starts_with("maximum_") {
-        true => name,
-        false => setting_stem(key)
+    if name.starts_with("maximum_") {
+        name
+    } else {
+        setting_stem(key)
             .replace("slave", "replica")
-            .replace("master", "source"),
+            .replace("master", "source")
     }
 }
 

@@ -1,6 +1,6 @@
 //! The my.cnf options that enable plugins and components.
 
-use api::option_name;
+use mycnf::option_name;
 use std::collections::BTreeMap;
 
 /// Lists the components for the agent to install. mysqld ignores it because of the prefix.

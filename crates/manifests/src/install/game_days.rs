@@ -56,10 +56,8 @@ pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
         metadata: namespaced_metadata(OPERATOR_NAMESPACE, SERVICE_ACCOUNT),
         rules: Some(operator_namespace_rules()),
     };
-    let (view, edit) = (
-        cluster_scoped_metadata("katazuke-gameday-view"),
-        cluster_scoped_metadata("katazuke-gameday-edit"),
-    );
+    let view = cluster_scoped_metadata("katazuke-gameday-view");
+    let edit = cluster_scoped_metadata("katazuke-gameday-edit");
     let rbac = vec![
         to_value(service_account)?,
         to_value(cluster_role(SERVICE_ACCOUNT, cluster_wide_rules()))?,

@@ -16,7 +16,6 @@ pub use rbac::watch_namespace_rbac;
 
 use crate::labels::{COMPONENT, KATAZUKE, Labels, PROTECTED};
 
-/// The operator's namespace.
 pub const OPERATOR_NAMESPACE: &str = "katazuke-system";
 /// Name of the operator's Deployment, ServiceAccount and Lease.
 pub const OPERATOR_SERVICE_ACCOUNT: &str = "katazuke-operator";
@@ -31,7 +30,6 @@ const DEFAULT_ARCHITECTURES: [&str; 1] = ["amd64"];
 /// A manifest file under `deploy/`. Files are applied in name order.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InstallFile {
-    /// Name of the file.
     pub name: &'static str,
     /// The objects in it, one document each.
     pub documents: Vec<Value>,

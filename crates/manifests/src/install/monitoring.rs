@@ -105,9 +105,11 @@ pub fn scrape_configs() -> Vec<Value> {
             discovery["namespaces"] = json!({"names": [namespace]});
         }
         let port = "__meta_kubernetes_pod_container_port_name".to_owned();
-        let required = scrape.labels.iter();
-        let required = required.map(|(label, value)| (meta_label(label), value.as_str()));
-        let required = required.chain([(port, PORT_PROBES)]);
+        let required = scrape
+            .labels
+            .iter()
+            .map(|(label, value)| (meta_label(label), value.as_str()))
+            .chain([(port, PORT_PROBES)]);
         let mut relabelings: Vec<Value> = required
             .map(|(from, value)| json!({"source_labels": [from], "regex": value, "action": "keep"}))
             .collect();

@@ -13,7 +13,6 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use std::collections::BTreeMap;
 
-/// A policy with its binding.
 pub(super) type PolicyWithBinding = (ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding);
 
 pub(super) fn objects() -> [PolicyWithBinding; 2] {

@@ -16,11 +16,13 @@ pub(super) fn objects() -> PolicyWithBinding {
         resources: Some(to_strings(["mysqlclusters"])),
         ..NamedRuleWithOperations::default()
     };
-    let variables = policy.variables.into_iter();
-    let variables = variables.map(|(name, expression)| Variable {
-        name: name.to_owned(),
-        expression,
-    });
+    let variables = policy
+        .variables
+        .into_iter()
+        .map(|(name, expression)| Variable {
+            name: name.to_owned(),
+            expression,
+        });
     let validations = policy.rules.into_iter().map(|rule| Validation {
         expression: rule.expression,
         message: Some(rule.message),

@@ -80,8 +80,11 @@ pub(crate) fn inherit(spec: &mut PodSpec, container: &mut Container, template: &
         init.env = init
             .env
             .map(|all| all.iter().map(for_own_container).collect());
-        let mounts = original.volume_mounts.iter().flatten();
-        let mounts = mounts.filter_map(|it| add_volume(spec, &container.name, it, template));
+        let mounts = original
+            .volume_mounts
+            .iter()
+            .flatten()
+            .filter_map(|it| add_volume(spec, &container.name, it, template));
         init.volume_mounts = Some(mounts.collect());
         init.resources.clone_from(&container.resources);
         spec.init_containers.get_or_insert_default().push(init);
@@ -115,7 +118,8 @@ fn add_volume(
 ) -> Option<VolumeMount> {
     let mut numbered = template.volumes.iter().enumerate();
     let (index, source) = numbered.find(|(_, volume)| volume.name == mount.name)?;
-    let (mut volume, mut mount) = (source.clone(), mount.clone());
+    let mut volume = source.clone();
+    let mut mount = mount.clone();
     match sharing(source) {
         Sharing::Copy => refer_to_container(&mut volume, container),
         Sharing::ReadOnly => mount.read_only = Some(true),
@@ -152,9 +156,11 @@ fn for_own_container(variable: &EnvVar) -> EnvVar {
 /// Like [`for_own_container`], for the files of the downward API.
 fn refer_to_container(volume: &mut Volume, container: &str) {
     let direct = volume.downward_api.iter_mut().map(|it| &mut it.items);
-    let projected = volume.projected.iter_mut();
-    let projected = projected.flat_map(|it| it.sources.iter_mut().flatten());
-    let projected = projected.filter_map(|it| Some(&mut it.downward_api.as_mut()?.items));
+    let projected = volume
+        .projected
+        .iter_mut()
+        .flat_map(|it| it.sources.iter_mut().flatten())
+        .filter_map(|it| Some(&mut it.downward_api.as_mut()?.items));
     for file in direct.chain(projected).flatten().flatten() {
         if let Some(selector) = &mut file.resource_field_ref {
             selector.container_name = Some(container.to_owned());

@@ -16,8 +16,10 @@ fn resolve_for(image: &str, spec: &str, file: &str) -> Vec<String> {
     let text = my_cnf(&cluster);
     assert_eq!(parse_user_config(&text), cluster.config);
     let (_, settings) = text.split_once("# From spec.config.\n").unwrap();
-    let warnings = resolved.warnings.iter();
-    let warnings = warnings.map(|warning| warning.message.split(". ").next().unwrap());
+    let warnings = resolved
+        .warnings
+        .iter()
+        .map(|warning| warning.message.split(". ").next().unwrap());
     settings
         .lines()
         .chain(warnings)

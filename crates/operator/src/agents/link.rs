@@ -177,7 +177,8 @@ async fn watch_with_reconnect(
     let mut backoff = MIN_RECONNECT_BACKOFF;
     let mut has_timed_out = false;
     loop {
-        let (dialer, tls) = (&*connector.dialer, connector.tls.clone());
+        let dialer = &*connector.dialer;
+        let tls = connector.tls.clone();
         let connecting = dial::connect(dialer, address.socket, &address.server_name, tls);
         let connected = connector
             .pacer
@@ -215,7 +216,8 @@ async fn watch(
     backoff: &mut Duration,
 ) -> Result<(), DialError> {
     let trigger = &shared.trigger;
-    let (parameter, timeout) = (wire::IDLE_HEARTBEAT_PARAMETER, connector.stream_timeout());
+    let parameter = wire::IDLE_HEARTBEAT_PARAMETER;
+    let timeout = connector.stream_timeout();
     let heartbeat = connector.heartbeat.as_millis();
     let path = format!("{}?{parameter}={heartbeat}", wire::PATH_WATCH);
     let body = tokio::time::timeout(timeout, connection.get(&path))

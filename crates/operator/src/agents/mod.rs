@@ -100,10 +100,8 @@ impl Drop for ConnectionGaugeGuard {
 /// A failure to get a reply to a command.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentRequestError {
-    /// This operator is no longer the leader.
     #[error(transparent)]
     NotLeading(#[from] NotLeader),
-    /// The instance has no agent link.
     #[error("no connection to the agent of instance {0}")]
     NotConnected(Ordinal),
     /// The request timed out. The command may still take effect.
@@ -167,8 +165,8 @@ impl AgentPool {
         heartbeat: Duration,
         now: OffsetDateTime,
     ) -> Result<(), PkiError> {
-        let hosts = addresses.values();
-        let hosts: HostAddresses = hosts
+        let hosts: HostAddresses = addresses
+            .values()
             .map(|it| (it.server_name.clone(), it.socket.ip()))
             .collect();
         if *self.hosts.borrow() != hosts {
@@ -185,7 +183,8 @@ impl AgentPool {
         });
         for (ordinal, address) in addresses {
             self.links.entry(ordinal).or_insert_with(|| {
-                let (dialer, tls) = (self.dialer.clone(), tls.clone());
+                let dialer = self.dialer.clone();
+                let tls = tls.clone();
                 AgentLink::open(
                     address,
                     AgentConnector {

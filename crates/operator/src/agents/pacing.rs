@@ -36,9 +36,10 @@ impl ConnectionPacer {
 
     /// Runs `attempt` once a slot is free.
     pub(super) async fn run<T>(&self, has_timed_out: bool, attempt: impl Future<Output = T>) -> T {
-        let slots = match has_timed_out {
-            true => &self.after_timeout,
-            false => &self.regular,
+        let slots = if has_timed_out {
+            &self.after_timeout
+        } else {
+            &self.regular
         };
         let slot = slots.acquire().await;
         let mut attempt = pin!(attempt);
@@ -60,7 +61,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn hanging_attempts_delay_only_their_own_kind_and_only_briefly() {
-        let (pacer, start) = (ConnectionPacer::default(), Instant::now());
+        let pacer = ConnectionPacer::default();
+        let start = Instant::now();
         for _ in 0..CONCURRENT_ATTEMPTS {
             let pacer = pacer.clone();
             tokio::spawn(async move { pacer.run(true, pending::<()>()).await });

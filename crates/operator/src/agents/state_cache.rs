@@ -204,13 +204,13 @@ impl AgentStateCache {
 /// replica is compared with the primary once it is unchanged for some time (re-5), which presumes
 /// that the primary has reported since.
 pub(super) fn align_with_oldest_frame(snapshots: &mut BTreeMap<Ordinal, AgentSnapshot>) {
-    let reachable = snapshots
+    let reachable: Vec<_> = snapshots
         .values_mut()
         .filter_map(|snapshot| match snapshot {
             AgentSnapshot::Reachable(agent) => Some(agent),
             AgentSnapshot::Unreachable { .. } => None,
-        });
-    let reachable: Vec<_> = reachable.collect();
+        })
+        .collect();
     let oldest = reachable.iter().map(|it| it.frame_age_milliseconds).max();
     let unconfirmed = oldest
         .unwrap_or(0)
@@ -243,10 +243,8 @@ fn classify_change(previous: &AgentState, state: &AgentState) -> StateChange {
     if renumbered == *previous {
         return StateChange::Insignificant;
     }
-    let (previous, state) = (
-        without_load_statistics(previous),
-        without_load_statistics(state),
-    );
+    let previous = without_load_statistics(previous);
+    let state = without_load_statistics(state);
     if previous == state {
         StateChange::LoadStatistics
     } else if without_replication_progress(&previous) == without_replication_progress(&state) {
@@ -361,10 +359,8 @@ mod tests {
 
     #[test]
     fn local_write_on_replica_is_significant_but_replication_is_not() {
-        let (a, b) = (
-            "0000000a-0000-0000-0000-000000000000",
-            "0000000b-0000-0000-0000-000000000000",
-        );
+        let a = "0000000a-0000-0000-0000-000000000000";
+        let b = "0000000b-0000-0000-0000-000000000000";
         let now = Instant::now();
         let mut cache = AgentStateCache::new(now, STREAM_TIMEOUT);
         cache.apply_frame(
@@ -400,7 +396,8 @@ mod tests {
 
     #[test]
     fn a_silent_primary_stops_the_comparison_timer() {
-        let (start, ms) = (Instant::now(), Duration::from_millis);
+        let start = Instant::now();
+        let ms = Duration::from_millis;
         let mut primary = AgentStateCache::new(start, ms(2000));
         let mut replica = primary.clone();
         primary.apply_frame(frame(state(1, 7)), start);

@@ -67,12 +67,14 @@ impl Step {
     }
 
     pub(super) fn delete_record(backup: &MySQLBackup) -> Self {
-        let (name, uid) = (backup.name_any(), backup.uid().unwrap_or_default());
+        let name = backup.name_any();
+        let uid = backup.uid().unwrap_or_default();
         Self::DeleteRecord { name, uid }
     }
 
     pub(super) fn delete_job(job: &ObservedJob) -> Self {
-        let (name, uid) = (job.name.clone(), job.uid.clone());
+        let name = job.name.clone();
+        let uid = job.uid.clone();
         Self::DeleteJob { name, uid }
     }
 }
@@ -135,7 +137,8 @@ pub(super) async fn set_record_status(
         field_manager: Some(FieldManager::Backups.name().to_owned()),
         ..PatchParams::default()
     };
-    let (name, namespace) = (backup.name_any(), backup.namespace().unwrap_or_default());
+    let name = backup.name_any();
+    let namespace = backup.namespace().unwrap_or_default();
     let api: Api<MySQLBackup> = Api::namespaced(context.client.clone(), &namespace);
     let result = api.patch_status(&name, &params, &Patch::Merge(patch)).await;
     let written = unless_stale(result, format!("update the status of MySQLBackup {name}"))?;
@@ -203,8 +206,10 @@ impl StepExecutor<'_> {
     async fn start_backup_job(&self, request: &BackupRequest) -> Result<(), StepError> {
         let cluster = self.spec()?.cluster();
         let spec = cluster.backup.as_ref().ok_or(StepError::NoValidSpec)?;
-        let live = self.get::<MySQLBackup>(&request.name).await?;
-        let live = live.filter(|live| live.metadata.uid.as_ref() == Some(&request.uid));
+        let live = self
+            .get::<MySQLBackup>(&request.name)
+            .await?
+            .filter(|live| live.metadata.uid.as_ref() == Some(&request.uid));
         if live.is_none_or(|live| record_status::is_finished(&live)) {
             return Ok(());
         }

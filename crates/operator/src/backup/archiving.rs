@@ -175,7 +175,8 @@ mod tests {
 
     /// Returns each change of the condition as `time status reason`.
     fn changes(observations: Vec<(i64, ArchiverObservation)>) -> Vec<String> {
-        let (mut history, mut previous) = (ArchiverHistory::default(), None);
+        let mut history = ArchiverHistory::default();
+        let mut previous = None;
         let mut changes = Vec::new();
         for (now, observation) in observations {
             let state = history.update(observation, 5, previous.as_ref(), now);

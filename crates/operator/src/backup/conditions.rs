@@ -86,10 +86,8 @@ pub(super) fn backed_up(
         && last.phase == BackupPhase::Failed
         && Some(finished_at(last)) > success
     {
-        let (name, cause) = (
-            backup.name_any(),
-            last.message.as_deref().unwrap_or_default(),
-        );
+        let name = backup.name_any();
+        let cause = last.message.as_deref().unwrap_or_default();
         let mut message = format!("The last backup, MySQLBackup {name}, failed. {cause}");
         if last.permanent_failure && snapshot.has_spec_of(last) {
             message.push_str(
@@ -185,7 +183,8 @@ pub(super) fn metric_values(
     snapshot: &BackupSnapshot,
     status: &ClusterBackupStatus,
 ) -> BackupValues {
-    let (catalog, caught_up_at) = (&snapshot.archiver.catalog, snapshot.archiver.caught_up_at);
+    let catalog = &snapshot.archiver.catalog;
+    let caught_up_at = snapshot.archiver.caught_up_at;
     let backups = catalog.iter().flat_map(|catalog| &catalog.backups);
     let mut verifications = backups.filter_map(|backup| backup.verification.as_ref());
     let passed = verifications.find(|verification| verification.problem.is_none());

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use api::MySQLCluster;
+use dial::http1;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use manifests::backup::{ARCHIVER_COMPONENT, ATTEMPT, BACKUP_UID, CONTAINER};
@@ -19,6 +20,8 @@ use crate::cluster::resources::{EventMessages, is_bootstrapped};
 use crate::context::Context;
 use crate::k8s::cache::ClusterKey;
 use crate::k8s::ownership::is_owned_by;
+
+const STATUS_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
 
 /// Observes the objects of one cluster.
 pub(super) struct Observer<'a> {
@@ -90,7 +93,8 @@ impl Observer<'_> {
             Ok(status) => return ArchiverObservation::Responded(status),
             Err(error) => error,
         };
-        let (name, namespace) = (pod.name_any(), &self.key.namespace);
+        let name = pod.name_any();
+        let namespace = &self.key.namespace;
         let Some(problem) = self.diagnose(&pod) else {
             return ArchiverObservation::Unavailable(format!(
                 "Pod {name} does not report its status: {error}. Check that it is running and \
@@ -99,9 +103,10 @@ impl Observer<'_> {
             ));
         };
         let message = format!("Pod {name} is not running: {}", problem.message);
-        match problem.is_definite {
-            true => ArchiverObservation::CannotStart(message),
-            false => ArchiverObservation::Unavailable(message),
+        if problem.is_definite {
+            ArchiverObservation::CannotStart(message)
+        } else {
+            ArchiverObservation::Unavailable(message)
         }
     }
 
@@ -141,10 +146,20 @@ impl Observer<'_> {
     async fn fetch_status<T: DeserializeOwned>(&self, pod: &Pod) -> Result<T, String> {
         let is_running = container_state(pod).is_some_and(|state| state.running.is_some());
         let status = pod.status.as_ref().filter(|_| is_running);
-        let ip = status.and_then(|status| status.pod_ip.as_ref()?.parse().ok());
-        let ip = ip.ok_or("its container has not started")?;
+        let ip = status
+            .and_then(|status| status.pod_ip.as_ref()?.parse().ok())
+            .ok_or("its container has not started")?;
         let address = SocketAddr::new(ip, wire::layout::PROBE_PORT);
-        let response = dial::get_plain(&*self.context.dialer, address, PATH_STATUS).await;
-        response.map_err(|error| error.to_string())
+        let request = async {
+            let stream = self.context.dialer.dial_plain(address).await?;
+            http1::json(http1::get(stream, &address.to_string(), PATH_STATUS).await?)
+        };
+        match tokio::time::timeout(STATUS_TIMEOUT, request).await {
+            Ok(status) => status.map_err(|error| error.to_string()),
+            Err(_) => Err(format!(
+                "the request timed out after {} s",
+                STATUS_TIMEOUT.as_secs()
+            )),
+        }
     }
 }

@@ -113,8 +113,12 @@ impl Pass {
 impl BackupReconciler {
     /// Returns the delay until the next pass, or `None` if the cluster was deleted.
     async fn run_pass(&mut self) -> Option<Duration> {
-        let cluster = self.context.caches.clusters.get(&self.key, &self.key.name);
-        let cluster = cluster.filter(|it| it.metadata.uid.as_deref() == Some(&self.uid))?;
+        let cluster = self
+            .context
+            .caches
+            .clusters
+            .get(&self.key, &self.key.name)
+            .filter(|it| it.metadata.uid.as_deref() == Some(&self.uid))?;
         if cluster.metadata.deletion_timestamp.is_some() {
             return Some(IDLE_INTERVAL);
         }
@@ -130,7 +134,9 @@ impl BackupReconciler {
 
     async fn reconcile(&mut self, cluster: Arc<MySQLCluster>) -> Duration {
         crate::pass::record_span_fields_from_status(&cluster);
-        let (context, key, uid) = (self.context.clone(), self.key.clone(), self.uid.clone());
+        let context = self.context.clone();
+        let key = self.key.clone();
+        let uid = self.uid.clone();
         let resources = self.shared.resource_report();
         let valid_spec = resources.valid_spec.as_deref();
         let mut pass = Pass {
@@ -210,13 +216,12 @@ impl BackupReconciler {
         let schedule = Schedule::parse(spec, &self.uid);
         let expression = schedule::expression(spec, &self.uid);
         let status = conditions::backup_status(&snapshot, expression, &pass.previous);
-        let backed_up = match self.context.caches.are_backup_caches_synced() {
-            true => {
-                pass.steps
-                    .extend(plan_backups(&snapshot, schedule.as_ref().ok()));
-                conditions::backed_up(&snapshot, schedule.as_ref(), &status, &pass.previous)
-            }
-            false => not_installed("No backups are taken"),
+        let backed_up = if self.context.caches.are_backup_caches_synced() {
+            pass.steps
+                .extend(plan_backups(&snapshot, schedule.as_ref().ok()));
+            conditions::backed_up(&snapshot, schedule.as_ref(), &status, &pass.previous)
+        } else {
+            not_installed("No backups are taken")
         };
         let previous = pass.previous.condition(BACKED_UP);
         pass.events.extend(backed_up_event(previous, &backed_up));
@@ -224,9 +229,10 @@ impl BackupReconciler {
         pass.set_condition(VERIFIED, conditions::verified(&snapshot, &pass.previous));
         pass.values = conditions::metric_values(&snapshot, &status);
         pass.report.backup = Some(status);
-        pass.requeue_within(match is_starting || snapshot.job.is_some() {
-            true => ACTIVE_POLL_INTERVAL,
-            false => POLL_INTERVAL,
+        pass.requeue_within(if is_starting || snapshot.job.is_some() {
+            ACTIVE_POLL_INTERVAL
+        } else {
+            POLL_INTERVAL
         });
     }
 

@@ -187,8 +187,9 @@ pub(super) fn verification_status(verification: Option<&Verification>) -> Verifi
 
 /// Formats a size with one decimal and a binary unit, as Kubernetes spells it.
 fn format_size(bytes: u64) -> String {
-    let units = [("Ti", 40), ("Gi", 30), ("Mi", 20)].into_iter();
-    let mut units = units.filter(|(_, shift)| bytes >> shift > 0);
+    let mut units = [("Ti", 40), ("Gi", 30), ("Mi", 20)]
+        .into_iter()
+        .filter(|(_, shift)| bytes >> shift > 0);
     let (unit, shift) = units.next().unwrap_or(("Ki", 10));
     let tenths = (u128::from(bytes) * 10) >> shift;
     format!("{}.{}{unit}", tenths / 10, tenths % 10)
@@ -209,7 +210,8 @@ pub(super) fn event(backup: &MySQLBackup, status: &MySQLBackupStatus) -> Option<
         BackupPhase::Succeeded => (EventReason::BackupSucceeded, "succeeded"),
         BackupPhase::Failed => (EventReason::BackupFailed, "failed"),
     };
-    let (name, message) = (backup.name_any(), status.message.as_deref()?);
+    let name = backup.name_any();
+    let message = status.message.as_deref()?;
     Some(ClusterEvent::new(
         reason,
         format!("MySQLBackup {name} {summary}. {message}"),

@@ -23,9 +23,7 @@ const MESSAGE_BYTES_MAX: usize = 2048;
 pub struct BackupReport {
     /// Archiving, BackedUp, Verified and Restored, as far as they apply.
     pub conditions: Vec<Condition>,
-    /// `status.backup`.
     pub backup: Option<ClusterBackupStatus>,
-    /// `status.restore`.
     pub restore: Option<RestoreStatus>,
 }
 
@@ -36,8 +34,10 @@ impl BackupReport {
             return Self::default();
         };
         let kinds = [ARCHIVING, BACKED_UP, VERIFIED, RESTORED];
-        let conditions = status.conditions.iter();
-        let conditions = conditions.filter(|condition| kinds.contains(&condition.type_.as_str()));
+        let conditions = status
+            .conditions
+            .iter()
+            .filter(|condition| kinds.contains(&condition.type_.as_str()));
         let without_generation = |condition: &Condition| Condition {
             observed_generation: None,
             ..condition.clone()

@@ -19,8 +19,10 @@ pub(super) struct Schedule {
 /// Returns the cron expression in effect. The default spreads clusters over four hours.
 pub(super) fn expression(spec: &BackupSpec, cluster_uid: &str) -> String {
     spec.schedule.clone().unwrap_or_else(|| {
-        let hash = Sha256::digest(cluster_uid).into_iter().take(4);
-        let hash = hash.fold(0_u32, |sum, byte| sum << 8 | u32::from(byte));
+        let hash = Sha256::digest(cluster_uid)
+            .into_iter()
+            .take(4)
+            .fold(0_u32, |sum, byte| sum << 8 | u32::from(byte));
         format!("{} {} * * *", hash % 60, 1 + hash / 60 % 4)
     })
 }

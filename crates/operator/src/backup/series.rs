@@ -15,9 +15,10 @@ pub(super) fn stored_series(
     catalog: &CatalogStatus,
     previous: &[BackupSeries],
 ) -> Vec<BackupSeries> {
-    let mut all = match catalog.backups.len() < CATALOG_LENGTH_MAX {
-        true => Vec::new(),
-        false => within_retention(snapshot, previous).to_vec(),
+    let mut all = if catalog.backups.len() < CATALOG_LENGTH_MAX {
+        Vec::new()
+    } else {
+        within_retention(snapshot, previous).to_vec()
     };
     for backup in catalog.backups.iter().rev() {
         let version = series_of(&backup.mysql_version);

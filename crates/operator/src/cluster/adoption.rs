@@ -16,9 +16,10 @@ fn parse_annotation(cluster: &MySQLCluster) -> Option<Result<&str, IgnoredAdopti
     if !(1..=63).contains(&value.len()) || !value.bytes().all(is_valid) {
         return Some(Err(IgnoredAdoption::Malformed));
     }
-    Some(match cluster.metadata.uid.as_deref() == Some(value) {
-        true => Err(IgnoredAdoption::OwnUid),
-        false => Ok(value),
+    Some(if cluster.metadata.uid.as_deref() == Some(value) {
+        Err(IgnoredAdoption::OwnUid)
+    } else {
+        Ok(value)
     })
 }
 
@@ -61,7 +62,8 @@ fn pvc_identity(cluster: &MySQLCluster, pvc: &PersistentVolumeClaim) -> Option<(
     let name = pvc.name_any();
     let (instance, generation) = name.rsplit_once('-')?;
     let (_, ordinal) = instance.rsplit_once('-')?;
-    let (ordinal, generation) = (ordinal.parse().ok()?, generation.parse().ok()?);
+    let ordinal = ordinal.parse().ok()?;
+    let generation = generation.parse().ok()?;
     (name == names::pvc(&cluster.name_any(), ordinal, generation)).then_some((ordinal, generation))
 }
 

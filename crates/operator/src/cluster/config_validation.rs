@@ -92,7 +92,8 @@ mod tests {
 
     #[test]
     fn validates_once_and_times_out_without_response() {
-        let (validations, now) = (ConfigValidations::default(), Instant::now());
+        let validations = ConfigValidations::default();
+        let now = Instant::now();
         assert_eq!(validations.poll_result("a", now), None);
         assert_eq!(validations.take_request().as_deref(), Some("a"));
         assert_eq!(validations.take_request(), None);

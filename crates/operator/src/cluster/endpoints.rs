@@ -24,12 +24,9 @@ const MANAGED_BY_LABEL: &str = "endpointslice.kubernetes.io/managed-by";
 /// A failure to update the fallback EndpointSlice.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum EndpointSliceError {
-    /// An API request failed.
     #[error("failed to update the endpoints of Service {service}: {n}", n = crate::k8s::api_error::api_error_message(source))]
     Api {
-        /// The Service name.
         service: String,
-        /// The underlying error.
         source: kube::Error,
     },
     /// The Pod does not match the selector, so Kubernetes would not route to it either.
@@ -37,22 +34,13 @@ pub(crate) enum EndpointSliceError {
         "the selector of Service {service} does not match the Pod; check whether the selector \
          or the Pod's labels were modified"
     )]
-    SelectorMismatch {
-        /// The Service name.
-        service: String,
-    },
-    /// The EndpointSlice reached its write rate limit.
+    SelectorMismatch { service: String },
     #[error(
         "updates of EndpointSlice {slice} are delayed because it was written too often in the \
          last minute; check which controller modifies it: kubectl -n {namespace} get \
          endpointslice {slice} --show-managed-fields -o yaml"
     )]
-    RateLimited {
-        /// The namespace.
-        namespace: String,
-        /// The EndpointSlice name.
-        slice: String,
-    },
+    RateLimited { namespace: String, slice: String },
 }
 
 /// Manages the fallback EndpointSlice of one Service.
@@ -85,11 +73,15 @@ impl FallbackEndpointSlice<'_> {
     ) -> Result<bool, EndpointSliceError> {
         let services: Api<Service> = Api::namespaced(self.client.clone(), self.namespace);
         let pods: Api<Pod> = Api::namespaced(self.client.clone(), self.namespace);
-        let service = services.get_opt(self.service).await;
-        let service = service.map_err(|error| self.api_error(error))?;
-        let pod = pods.get_opt(pod).await;
-        let pod = pod.map_err(|error| self.api_error(error))?;
-        let pod = pod.filter(|pod| pod.uid().as_deref() == Some(uid));
+        let service = services
+            .get_opt(self.service)
+            .await
+            .map_err(|error| self.api_error(error))?;
+        let pod = pods
+            .get_opt(pod)
+            .await
+            .map_err(|error| self.api_error(error))?
+            .filter(|pod| pod.uid().as_deref() == Some(uid));
         let (Some(service), Some(pod)) = (service, pod) else {
             return Ok(false);
         };
@@ -101,14 +93,18 @@ impl FallbackEndpointSlice<'_> {
             return Ok(false);
         };
         // Read from the API server, because the cache may be stale.
-        let found = self.slice_api().get_opt(&self.name()).await;
-        let found = found.map_err(|error| self.api_error(error))?;
+        let found = self
+            .slice_api()
+            .get_opt(&self.name())
+            .await
+            .map_err(|error| self.api_error(error))?;
         if found.is_some_and(|found| addresses(&found).eq(addresses(&slice))) {
             return Ok(false);
         }
         let object = ObjectPath::from_object(&slice);
         if self.writes.write_delay(&object, Instant::now()).is_some() {
-            let (namespace, slice) = (object.namespace, object.name);
+            let namespace = object.namespace;
+            let slice = object.name;
             return Err(EndpointSliceError::RateLimited { namespace, slice });
         }
         let params = PatchParams::apply(FieldManager::Routing.name());
@@ -124,8 +120,10 @@ impl FallbackEndpointSlice<'_> {
     /// Deletes the fallback EndpointSlice and returns whether it existed.
     pub(crate) async fn delete(&self) -> Result<bool, EndpointSliceError> {
         let slices = self.slice_api();
-        let found = slices.get_opt(&self.name()).await;
-        let found = found.map_err(|error| self.api_error(error))?;
+        let found = slices
+            .get_opt(&self.name())
+            .await
+            .map_err(|error| self.api_error(error))?;
         let Some(found) = found.filter(is_fallback_slice) else {
             return Ok(false);
         };
@@ -174,9 +172,10 @@ fn selector_matches(service: &Service, labels: &BTreeMap<String, String>) -> boo
 }
 
 fn ip_family(address: &str) -> &'static str {
-    match address.contains(':') {
-        true => "IPv6",
-        false => "IPv4",
+    if address.contains(':') {
+        "IPv6"
+    } else {
+        "IPv4"
     }
 }
 
@@ -198,8 +197,11 @@ fn build_slice(name: &str, service: &Service, pod: &Pod) -> Option<EndpointSlice
     let mut all = service.labels().clone();
     all.insert(SERVICE_NAME_LABEL.to_owned(), service.name_any());
     all.insert(MANAGED_BY_LABEL.to_owned(), labels::KATAZUKE.to_owned());
-    let is_ready = status.conditions.iter().flatten();
-    let mut is_ready = is_ready.filter(|it| it.type_ == "Ready" && it.status == "True");
+    let mut is_ready = status
+        .conditions
+        .iter()
+        .flatten()
+        .filter(|it| it.type_ == "Ready" && it.status == "True");
     let endpoint = Endpoint {
         addresses: vec![address.clone()],
         // Matches what Kubernetes writes for a Service with `publishNotReadyAddresses`.

@@ -14,7 +14,6 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use axum::routing::get;
-use http_body_util::Full;
 use k8s_openapi::jiff::Timestamp;
 use katazuke_core::conditions::Condition;
 use katazuke_core::{Judgement, Observed, Plan, Situation, notation};
@@ -73,7 +72,8 @@ impl PassExplanations {
             plan,
             abnormal_conditions,
         } = all.get(key)?;
-        let (situation, reason) = (judgement.situation, &judgement.why);
+        let situation = judgement.situation;
+        let reason = &judgement.why;
         let snapshot = notation::format_snapshot(observed);
         let plan = notation::format_plan(&observed.cluster, plan);
         let abnormal_conditions: String = abnormal_conditions.iter().map(condition_line).collect();
@@ -151,16 +151,15 @@ pub fn print_explanation(args: &ExplainArgs) -> ExitCode {
 
 async fn fetch_explanation(
     args: &ExplainArgs,
-) -> Result<logs::TextResponse, logs::HttpClientError> {
+) -> Result<http::Response<String>, dial::http1::RequestError> {
     let ExplainArgs {
         namespace,
         name,
         address,
     } = args;
-    let request = hyper::Request::get(format!("/clusters/{namespace}/{name}"))
-        .header(hyper::header::HOST, address.to_string())
-        .body(Full::default())?;
-    logs::send_request(tokio::net::TcpStream::connect(address).await?, request).await
+    let stream = tokio::net::TcpStream::connect(address).await?;
+    let path = format!("/clusters/{namespace}/{name}");
+    dial::http1::get(stream, &address.to_string(), &path).await
 }
 
 #[cfg(test)]

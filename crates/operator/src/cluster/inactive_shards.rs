@@ -23,7 +23,8 @@ pub(super) async fn report_inactive_shards(context: Arc<Context>, namespace: Str
     let leases: Api<Lease> = Api::namespaced(context.client.clone(), &namespace);
     let mut previous: BTreeMap<Shard, Option<String>> = BTreeMap::new();
     loop {
-        let (mut versions, mut inactive) = (BTreeMap::new(), 0);
+        let mut versions = BTreeMap::new();
+        let mut inactive = 0;
         for (shard, clusters) in clusters_by_named_shard(&context) {
             let version = match leases.get(&shard.lease_name()).await {
                 Ok(lease) => lease.resource_version(),
@@ -58,7 +59,8 @@ fn clusters_by_named_shard(context: &Context) -> BTreeMap<Shard, Vec<Arc<MySQLCl
 }
 
 async fn report(context: &Context, shard: &Shard, cluster: &MySQLCluster) {
-    let (shard, label) = (shard.name(), labels::SHARD);
+    let shard = shard.name();
+    let label = labels::SHARD;
     let why = format!(
         "No operator leads shard {shard}, so automatic failover and spec changes are suspended. \
          Start the operator of that shard, or correct the label {label}."

@@ -45,7 +45,6 @@ pub struct LabelRepairer {
     pub events: EventPublisher,
     /// The per-object write rate limiter.
     pub writes: WriteRateLimiter,
-    /// The MySQLCluster cache.
     pub clusters: Arc<Cache<MySQLCluster>>,
     /// Only the objects of this shard are repaired.
     pub shard: Shard,
@@ -100,7 +99,8 @@ impl LabelRepairer {
             + Debug
             + DeserializeOwned,
     {
-        let (name, namespace) = (before.name_any(), before.namespace().unwrap_or_default());
+        let name = before.name_any();
+        let namespace = before.namespace().unwrap_or_default();
         let api: Api<K> = Api::namespaced(self.client.clone(), &namespace);
         let live = match api.get_opt(&name).await {
             Ok(Some(live)) => live,

@@ -13,7 +13,6 @@ const FAILED_STARTS_MAX: u32 = 3;
 pub enum StartOutcome {
     /// mysqld responds.
     Running {
-        /// `@@version`.
         version: String,
         /// The agent had to fall back to the last working my.cnf.
         is_config_rolled_back: bool,

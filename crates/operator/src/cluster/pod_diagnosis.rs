@@ -27,9 +27,9 @@ pub(crate) fn diagnose_pod<'a>(
 ) -> Option<PodDiagnosis> {
     let unbound = unbound_pvcs(pod, pvcs, event_messages);
     let Some(PodDiagnosis { reason, message }) = diagnose_from_status(pod) else {
-        let pod_event = event_messages.get(&pod.uid().unwrap_or_default());
-        let pod_event =
-            pod_event.map(|event_message| format!("containers cannot start: {event_message}"));
+        let pod_event = event_messages
+            .get(&pod.uid().unwrap_or_default())
+            .map(|event_message| format!("containers cannot start: {event_message}"));
         // A PVC is bound before its Pod is assigned to a node.
         let pending = unbound.into_iter().find(|pvc| pvc.has_event);
         let message = pod_event.or_else(|| pending.map(|pvc| pvc.message))?;
@@ -78,11 +78,13 @@ fn unbound_pvcs<'a>(
         phase != Some("Bound") && used.contains(&pvc.name_any().as_str())
     };
     let unbound = pvcs.filter(pending).map(|pvc| {
-        let class = pvc.spec.as_ref();
-        let class = class.and_then(|spec| spec.storage_class_name.as_deref());
-        let class = class.map_or("without a storage class".to_owned(), |class| {
-            format!("with storage class {class}")
-        });
+        let class = pvc
+            .spec
+            .as_ref()
+            .and_then(|spec| spec.storage_class_name.as_deref())
+            .map_or("without a storage class".to_owned(), |class| {
+                format!("with storage class {class}")
+            });
         let event_message = event_messages.get(&pvc.uid().unwrap_or_default());
         let cause =
             event_message.map_or(String::new(), |event_message| format!(": {event_message}"));
@@ -98,8 +100,11 @@ fn diagnose_from_status(pod: &Pod) -> Option<PodDiagnosis> {
     let status = pod.status.as_ref()?;
     diagnose_scheduling(pod).or_else(|| {
         let init = status.init_container_statuses.iter().flatten();
-        let main = status.container_statuses.iter().flatten();
-        let main = main.filter(|container| !is_sidecar(pod, container));
+        let main = status
+            .container_statuses
+            .iter()
+            .flatten()
+            .filter(|container| !is_sidecar(pod, container));
         init.chain(main).find_map(diagnose_container)
     })
 }
@@ -146,11 +151,11 @@ pub(crate) fn diagnose_container(status: &ContainerStatus) -> Option<PodDiagnosi
         let last_exit = status
             .last_state
             .as_ref()
-            .and_then(|last| last.terminated.as_ref());
-        let last_exit = last_exit.map(|last| match last.reason.as_deref() {
-            Some("OOMKilled") => " (OOMKilled: it ran out of memory)".to_owned(),
-            _ => format!(" (last exit code {})", last.exit_code),
-        });
+            .and_then(|last| last.terminated.as_ref())
+            .map(|last| match last.reason.as_deref() {
+                Some("OOMKilled") => " (OOMKilled: it ran out of memory)".to_owned(),
+                _ => format!(" (last exit code {})", last.exit_code),
+            });
         return Some(PodDiagnosis {
             message: format!(
                 "container {}: {text}{}",
@@ -252,8 +257,8 @@ mod tests {
             serde_json::from_value(pvc).unwrap()
         };
         let pvcs = [pvc("data-shop-0-0"), pvc("data-shop-1-0")];
-        let event_messages = event_messages.iter();
         let event_messages = event_messages
+            .iter()
             .map(|(uid, event_message)| ((*uid).to_owned(), (*event_message).to_owned()));
         diagnose_pod(pod, pvcs.iter(), &event_messages.collect()).map(|diagnosis| diagnosis.message)
     }

@@ -107,7 +107,8 @@ mod tests {
 
     #[test]
     fn pvc_changed_at_admission_is_replaced_only_for_a_new_spec() {
-        let (first, second) = (storage(Some("fast"), "1Gi"), storage(Some("ssd"), "1Gi"));
+        let first = storage(Some("fast"), "1Gi");
+        let second = storage(Some("ssd"), "1Gi");
         let mut pvc = slow_pvc_of_2_gib();
         mark_created_for(&first, &mut pvc);
         assert_eq!(classify(&first, &pvc, Some(0)), Replacement::NotNeeded);

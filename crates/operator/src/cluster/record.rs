@@ -19,7 +19,6 @@ use katazuke_core::record::{
 pub struct RecordParseError {
     /// The field's path below `status.ha`.
     pub field: &'static str,
-    /// The invalid value and the parse error.
     pub why: String,
 }
 

@@ -28,9 +28,10 @@ impl FromStr for Shard {
 
     fn from_str(name: &str) -> Result<Self, Self::Err> {
         let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
-        match name.len() <= NAME_LENGTH_MAX && name.bytes().all(is_allowed) {
-            true => Ok(Self(name.to_owned())),
-            false => Err(InvalidShardName),
+        if name.len() <= NAME_LENGTH_MAX && name.bytes().all(is_allowed) {
+            Ok(Self(name.to_owned()))
+        } else {
+            Err(InvalidShardName)
         }
     }
 }

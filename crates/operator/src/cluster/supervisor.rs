@@ -85,14 +85,15 @@ pub async fn run(
     pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let key = tokio::select! {
-            biased;
-            () = ended.cancelled() => break,
-            _ = pace.tick(), if not_started.len() > 0 => match clusters.context.pacer.is_busy() {
-                true => continue,
-                false => not_started.next(),
-            },
-            key = changed.recv() => key,
-        };
+                    biased;
+                    () = ended.cancelled() => break,
+                    _ = pace.tick(), if not_started.len() > 0 => if clusters.context.pacer.is_busy() {
+        continue;
+        } else {
+        not_started.next()
+        },
+                    key = changed.recv() => key,
+                };
         let Some(key) = key else { break };
         sql_objects.sync_task(&key);
         clusters.sync_tasks(key);
@@ -182,8 +183,10 @@ fn spawn_cluster_tasks(context: &Arc<Context>, key: ClusterKey, uid: String) -> 
         context.metrics.agents_connected.clone(),
     ));
     let resources = {
-        let (context, shared, key, uid) =
-            (context.clone(), shared.clone(), key.clone(), uid.clone());
+        let context = context.clone();
+        let shared = shared.clone();
+        let key = key.clone();
+        let uid = uid.clone();
         let name = format!("owned objects of {key}");
         let metrics = context.metrics.clone();
         restart_on_panic(name, metrics, move || {
@@ -196,9 +199,12 @@ fn spawn_cluster_tasks(context: &Arc<Context>, key: ClusterKey, uid: String) -> 
         })
     };
     let backup = {
-        let (context, shared, key, uid) =
-            (context.clone(), shared.clone(), key.clone(), uid.clone());
-        let (name, metrics) = (format!("backups of {key}"), context.metrics.clone());
+        let context = context.clone();
+        let shared = shared.clone();
+        let key = key.clone();
+        let uid = uid.clone();
+        let name = format!("backups of {key}");
+        let metrics = context.metrics.clone();
         restart_on_panic(name, metrics, move || {
             crate::backup::run(context.clone(), key.clone(), uid.clone(), shared.clone())
         })
@@ -257,7 +263,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn restarts_panicked_task_without_affecting_others() {
         let metrics = crate::metrics::Metrics::new();
-        let (bad, good) = (AtomicU32::new(0), AtomicU32::new(0));
+        let bad = AtomicU32::new(0);
+        let good = AtomicU32::new(0);
         let bad_task = restart_on_panic("bad".into(), metrics.clone(), || async {
             assert!(bad.fetch_add(1, Ordering::SeqCst) >= 2, "not yet");
         });

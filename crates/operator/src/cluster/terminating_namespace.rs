@@ -25,7 +25,6 @@ struct CreateRejection {
 /// Whether a rejection needs to be reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RejectionOccurrence {
-    /// The first rejection.
     First,
     /// A rejection was already reported.
     Repeated,
@@ -73,7 +72,8 @@ mod tests {
     fn reports_first_rejection_and_backs_off() {
         let mut namespace = TerminatingNamespace::default();
         let started_at = Instant::now();
-        let (mut tries, mut reports) = (Vec::new(), 0);
+        let mut tries = Vec::new();
+        let mut reports = 0;
         for second in 0..3600 {
             let now = started_at + Duration::from_secs(second);
             if namespace.remaining_backoff(now).is_some() {

@@ -27,7 +27,8 @@ impl UnmanagedReport<'_> {
         let Some(live) = api.get_opt(self.name).await? else {
             return Ok(());
         };
-        let (live, why) = (json!(live), self.why);
+        let live = json!(live);
+        let why = self.why;
         if !applies(&live) || live["status"]["why"] == why {
             return Ok(());
         }

@@ -22,7 +22,8 @@ const ERROR_CHARS_MAX: usize = 300;
 
 /// Runs until it is dropped. Each error of an object is reported once per leadership term.
 pub(super) async fn report_unreadable_objects(context: Arc<Context>) {
-    let (mut reported, mut in_status) = (BTreeSet::new(), BTreeSet::new());
+    let mut reported = BTreeSet::new();
+    let mut in_status = BTreeSet::new();
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let mut current = BTreeSet::new();
@@ -74,9 +75,10 @@ fn is_cluster(object: &UnreadableObject) -> bool {
 fn message(object: &UnreadableObject) -> String {
     let kind = object.reference.kind.as_deref().unwrap_or_default();
     let name = object.reference.name.as_deref().unwrap_or_default();
-    let impact = match is_cluster(object) {
-        true => "automatic failover and spec changes are suspended",
-        false => "changes to it are ignored",
+    let impact = if is_cluster(object) {
+        "automatic failover and spec changes are suspended"
+    } else {
+        "changes to it are ignored"
     };
     let error: String = object.error.chars().take(ERROR_CHARS_MAX).collect();
     format!(

@@ -87,8 +87,9 @@ impl UpgradeChecks {
     /// Returns the check to send, once per request.
     pub(crate) fn take_request(&self, now: Instant) -> Option<UpgradeCheck> {
         let mut slot = self.lock();
-        let entry = slot.as_mut();
-        let entry = entry.filter(|entry| matches!(entry.phase, Phase::Requested))?;
+        let entry = slot
+            .as_mut()
+            .filter(|entry| matches!(entry.phase, Phase::Requested))?;
         entry.phase = Phase::Sent { at: now };
         Some(entry.check.clone())
     }
@@ -147,7 +148,8 @@ mod tests {
     use super::*;
 
     fn check(my_cnf: &str) -> UpgradeCheck {
-        let (target, my_cnf) = ("9.7".to_owned(), my_cnf.to_owned());
+        let target = "9.7".to_owned();
+        let my_cnf = my_cnf.to_owned();
         UpgradeCheck {
             request: Request { target, my_cnf },
             instances: Vec::new(),
@@ -162,7 +164,8 @@ mod tests {
             (UpgradeCheckResult::Passed, None),
             (objection.clone(), Some(objection)),
         ] {
-            let (checks, now) = (UpgradeChecks::default(), Instant::now());
+            let checks = UpgradeChecks::default();
+            let now = Instant::now();
             assert_eq!(checks.poll(check("a"), now), None);
             assert_eq!(checks.take_request(now), Some(check("a")));
             checks.record(&check("a"), result.clone(), now);
@@ -175,7 +178,8 @@ mod tests {
 
     #[test]
     fn slow_check_is_repeated_less_often() {
-        let (checks, start) = (UpgradeChecks::default(), Instant::now());
+        let checks = UpgradeChecks::default();
+        let start = Instant::now();
         let minutes = |count| start + Duration::from_mins(count);
         checks.poll(check("a"), start);
         checks.take_request(start);
@@ -188,7 +192,8 @@ mod tests {
 
     #[test]
     fn ignores_the_result_of_a_replaced_check() {
-        let (checks, now) = (UpgradeChecks::default(), Instant::now());
+        let checks = UpgradeChecks::default();
+        let now = Instant::now();
         for my_cnf in ["a", "b"] {
             checks.poll(check(my_cnf), now);
             checks.take_request(now);

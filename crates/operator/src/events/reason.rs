@@ -27,7 +27,6 @@ pub enum EventReason {
     WritersLed,
     /// The old primary's mysqld was killed and stays stopped.
     PrimaryFenced,
-    /// A failover completed.
     FailoverCompleted,
     /// The recorded primary is being restarted in place (re-1).
     ResumeStarted,
@@ -199,7 +198,6 @@ pub enum EventReason {
 
 impl EventReason {
     /// The `type` field of the Event.
-    #[expect(clippy::too_many_lines, reason = "one line for each reason")]
     pub fn event_type(self) -> EventType {
         match self {
             Self::ClusterBootstrapped
@@ -301,7 +299,6 @@ impl EventReason {
     }
 
     /// The `reason` field of the Event.
-    #[expect(clippy::too_many_lines, reason = "one line for each reason")]
     pub fn name(self) -> &'static str {
         match self {
             Self::ClusterBootstrapped => "ClusterBootstrapped",

@@ -247,7 +247,8 @@ mod tests {
 
     #[test]
     fn ignores_request_for_another_process() {
-        let (previous, injector) = (test_injector(), test_injector());
+        let previous = test_injector();
+        let injector = test_injector();
         injector.sync_request(Some(injection_for(&previous, "one")), None);
         assert_eq!(injector.active_fault(), None);
     }

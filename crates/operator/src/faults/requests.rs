@@ -62,9 +62,9 @@ async fn sync_config_map(
 ) -> Result<(), kube::Error> {
     let map = maps.get_opt(CONFIG_MAP).await?;
     let data = map.and_then(|map| map.data).unwrap_or_default();
-    let requested = data.get(REQUEST_KEY);
-    let requested: Option<FaultInjection<OperatorFault>> =
-        requested.and_then(|requested| serde_json::from_str(requested).ok());
+    let requested: Option<FaultInjection<OperatorFault>> = data
+        .get(REQUEST_KEY)
+        .and_then(|requested| serde_json::from_str(requested).ok());
     let requester_uid = requested
         .as_ref()
         .map(|requested| requested.cluster_uid.clone());

@@ -81,9 +81,11 @@ impl ApiBudget {
 
     /// Returns a client whose requests wait for the budget.
     pub fn client(&self, priority: &PriorityHandle) -> Client {
-        let (budget, priority) = (self.clone(), priority.clone());
+        let budget = self.clone();
+        let priority = priority.clone();
         let service = tower::service_fn(move |request: Request<Body>| {
-            let (budget, priority) = (budget.clone(), priority.clone());
+            let budget = budget.clone();
+            let priority = priority.clone();
             async move {
                 let _permit = budget.queue.acquire(&priority).await;
                 budget.client.send(request).await
@@ -113,9 +115,10 @@ impl Queue {
             let (priority, _) = *first.key();
             let is_failover = matches!(priority, Priority::Failover(_));
             let yields = !is_failover && self.yield_until.is_some_and(|until| now < until);
-            let limit = match yields {
-                true => 1,
-                false => priority.concurrency_limit(),
+            let limit = if yields {
+                1
+            } else {
+                priority.concurrency_limit()
             };
             if self.in_flight >= limit {
                 break;

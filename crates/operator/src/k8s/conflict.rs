@@ -32,7 +32,6 @@ pub(crate) struct ApplyConflict {
     pub kind: &'static str,
     /// Name of the object.
     pub name: String,
-    /// The fields.
     pub fields: Vec<ConflictingField>,
     /// Whether the operator took over the fields or yielded them.
     pub decision: ConflictPolicy,
@@ -55,7 +54,8 @@ impl ApplyConflict {
                 .iter()
                 .map(|conflicting| conflicting.manager.as_str()),
         );
-        let (kind, name) = (self.kind, &self.name);
+        let kind = self.kind;
+        let name = &self.name;
         format!(
             "{kind} {name} has a field conflict with {managers} on {fields}; the operator {resolution}."
         )
@@ -138,7 +138,8 @@ mod tests {
             .iter()
             .map(|fields| fields.decision("Service"))
             .collect();
-        let (left, taken) = (Some(ConflictPolicy::Yield), Some(ConflictPolicy::Take));
+        let left = Some(ConflictPolicy::Yield);
+        let taken = Some(ConflictPolicy::Take);
         assert_eq!(decisions, [left, None, taken]);
         assert_eq!(conflicting_managers(&status()), ["argocd", "katazuke/all"]);
         let conflict = ApplyConflict {

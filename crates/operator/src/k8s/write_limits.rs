@@ -39,12 +39,10 @@ pub struct ObjectPath {
     pub namespace: String,
     /// Plural, lower case: `services`.
     pub resource: String,
-    /// Name.
     pub name: String,
 }
 
 impl ObjectPath {
-    /// Returns the path of `object`.
     pub fn from_object<K: Resource<DynamicType = ()>>(object: &K) -> Self {
         Self {
             namespace: object.namespace().unwrap_or_default(),
@@ -68,7 +66,6 @@ impl ObjectPath {
 pub struct WriteRateLimiter(Arc<Mutex<BTreeMap<ObjectPath, VecDeque<Instant>>>>);
 
 impl WriteRateLimiter {
-    /// Records a write.
     pub fn record_write(&self, object: ObjectPath, now: Instant) {
         let mut all = self.lock();
         let written = all.entry(object).or_default();
@@ -103,8 +100,9 @@ impl WriteRateLimiter {
             name: String::new(),
         };
         let mut all = self.lock();
-        let in_namespace = all.range_mut(first..);
-        let in_namespace = in_namespace.take_while(|(object, _)| object.namespace == namespace);
+        let in_namespace = all
+            .range_mut(first..)
+            .take_while(|(object, _)| object.namespace == namespace);
         in_namespace
             .filter_map(|(object, written)| {
                 evict_expired(written, now);
@@ -197,7 +195,8 @@ mod tests {
 
     #[test]
     fn rate_limit_clears_after_a_minute() {
-        let (writes, started_at) = (WriteRateLimiter::default(), Instant::now());
+        let writes = WriteRateLimiter::default();
+        let started_at = Instant::now();
         let after = |seconds| started_at + Duration::from_secs(seconds);
         let service = object("services");
         for second in 0..6 {
@@ -217,7 +216,8 @@ mod tests {
     #[test]
     fn objects_with_role_labels_have_higher_limit() {
         for resource in ["pods", "persistentvolumeclaims"] {
-            let (writes, now) = (WriteRateLimiter::default(), Instant::now());
+            let writes = WriteRateLimiter::default();
+            let now = Instant::now();
             for _ in 0..29 {
                 writes.record_write(object(resource), now);
             }

@@ -76,7 +76,8 @@ impl SituationHistory {
 
 impl Collector for SituationMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), Error> {
-        let (all, at) = (self.lock(), Instant::now());
+        let all = self.lock();
+        let at = Instant::now();
         let help = "1 for the current situation (phase) of a cluster";
         let mut family =
             encoder.encode_descriptor("cluster_situation", help, None, MetricType::Gauge)?;
@@ -116,7 +117,8 @@ mod tests {
 
     #[test]
     fn counts_brief_situations_and_time_between_passes() {
-        let (situations, start) = (SituationMetrics::default(), Instant::now());
+        let situations = SituationMetrics::default();
+        let start = Instant::now();
         let shop = ClusterLabels {
             namespace: "db".into(),
             cluster: "shop".into(),

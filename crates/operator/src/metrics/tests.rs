@@ -116,7 +116,8 @@ fn populate_all_families(metrics: &Metrics) {
         shard_leading: _,
         inactive_shards: _,
     } = metrics;
-    let (shop, now) = (&shop(), Instant::now());
+    let shop = &shop();
+    let now = Instant::now();
     situations.record_situation(shop, Situation::Healthy, now);
     condition.get_or_create(shop, condition_labels()).set(1);
     role.get_or_create(shop, role_labels()).set(1);
@@ -168,7 +169,8 @@ fn populate_backup_families(backup: &BackupMetrics) {
 /// Returns a `| name | type | labels |` row for each family, using the sample names.
 fn doc_table_rows(text: &str) -> Vec<String> {
     let mut rows = BTreeMap::new();
-    let (mut name, mut kind) = ("", "");
+    let mut name = "";
+    let mut kind = "";
     for line in text.lines() {
         if let Some(family) = line.strip_prefix("# TYPE ") {
             (name, kind) = family.split_once(' ').unwrap();

@@ -20,9 +20,9 @@ const PEM_BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 /// Returns each self-signed certificate of a PEM bundle. OpenSSL, which mysqld uses, does not
 /// accept an intermediate CA as the end of a chain.
 pub(crate) fn root_certificates(bundle: &str) -> Vec<String> {
-    let blocks = bundle.split_inclusive(PEM_END);
-    let blocks =
-        blocks.filter_map(|block| Some(format!("{}\n", block.get(block.find(PEM_BEGIN)?..)?)));
+    let blocks = bundle
+        .split_inclusive(PEM_END)
+        .filter_map(|block| Some(format!("{}\n", block.get(block.find(PEM_BEGIN)?..)?)));
     let is_root = |block: &String| {
         CertificateDer::from_pem_slice(block.as_bytes()).is_ok_and(|der| {
             let parsed = x509_parser::parse_x509_certificate(&der);
@@ -41,8 +41,9 @@ pub(crate) fn verify(
     at: OffsetDateTime,
 ) -> Result<(), String> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let chain = CertificateDer::pem_slice_iter(pair.certificate.as_bytes());
-    let chain: Vec<_> = chain.collect::<Result<_, _>>().unwrap_or_default();
+    let chain: Vec<_> = CertificateDer::pem_slice_iter(pair.certificate.as_bytes())
+        .collect::<Result<_, _>>()
+        .unwrap_or_default();
     let Some((leaf, intermediates)) = chain.split_first() else {
         return Err("has no PEM certificate in tls.crt".to_owned());
     };
@@ -74,7 +75,8 @@ pub(crate) fn verify(
 /// renews when a third remains.
 pub(crate) fn overdue_expiry(certificate: &str, now: OffsetDateTime) -> Option<OffsetDateTime> {
     let parsed = super::parse_certificate(certificate).ok()?;
-    let (start, end) = (parsed.not_before, parsed.not_after);
+    let start = parsed.not_before;
+    let end = parsed.not_after;
     (end - now < (end - start) / 6_i32).then_some(end)
 }
 

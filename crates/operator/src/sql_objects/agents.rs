@@ -52,7 +52,8 @@ impl<'a> AgentConnections<'a> {
         operation: Operation,
     ) -> Result<Response, Problem> {
         let primary = self.primary()?;
-        let (noun, name) = (K::NOUN, resource.sql_name());
+        let noun = K::NOUN;
+        let name = resource.sql_name();
         let (reason, message) = match self.call(&primary, resource, operation).await? {
             response @ (Response::Done | Response::User { .. } | Response::Database { .. }) => {
                 return Ok(response);
@@ -130,11 +131,12 @@ impl<'a> AgentConnections<'a> {
     }
 
     async fn connect(&self, instance: &str, cluster_uid: &str) -> Result<Connection, Problem> {
-        let (caches, key) = (&self.context.caches, self.key);
+        let caches = &self.context.caches;
+        let key = self.key;
         let pod = caches.pods.get(key, instance);
-        let address = pod.and_then(|pod| agent_address(&pod, instance, key, cluster_uid));
-        let address =
-            address.ok_or_else(|| Problem::postponed(&format!("Pod {instance} is not running")))?;
+        let address = pod
+            .and_then(|pod| agent_address(&pod, instance, key, cluster_uid))
+            .ok_or_else(|| Problem::postponed(&format!("Pod {instance} is not running")))?;
         let ca = cached_ca(caches, key, cluster_uid)
             .ok_or_else(|| Problem::postponed("the cluster's CA Secret is not usable"))?;
         let client = pki::issue_operator_certificate(&ca, OffsetDateTime::now_utc())
@@ -167,7 +169,8 @@ fn request_problem(instance: &str, error: &DialError) -> Problem {
 }
 
 pub(super) fn sql_error<K: SqlResource>(resource: &K, error: &str) -> Problem {
-    let (noun, name) = (K::NOUN, resource.sql_name());
+    let noun = K::NOUN;
+    let name = resource.sql_name();
     let error = error.trim_end_matches('.');
     let message = format!("The {noun} {name} is not in the requested state: {error}.");
     Problem::new(Reason::SqlError, message)

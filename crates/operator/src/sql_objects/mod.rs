@@ -49,7 +49,8 @@ impl SqlObjectController {
 
     /// Starts, wakes or stops the task of a cluster whose objects changed.
     pub(crate) fn sync_task(&mut self, key: &ClusterKey) {
-        let (caches, shard) = (&self.context.caches, &self.context.shard);
+        let caches = &self.context.caches;
+        let shard = &self.context.shard;
         let has_resources = !caches.databases.for_cluster(key).is_empty()
             || !caches.users.for_cluster(key).is_empty();
         let cluster = caches.clusters.get(key, &key.name);
@@ -61,7 +62,9 @@ impl SqlObjectController {
         } else {
             let wake = Arc::new(Notify::new());
             let name = format!("databases and users of {key}");
-            let (context, cluster, woken) = (self.context.clone(), key.clone(), wake.clone());
+            let context = self.context.clone();
+            let cluster = key.clone();
+            let woken = wake.clone();
             let task = restart_on_panic(name, context.metrics.clone(), move || {
                 task::run(context.clone(), cluster.clone(), woken.clone())
             });

@@ -78,7 +78,9 @@ pub(super) fn next_step<K: SqlResource>(resource: &K, surroundings: Surroundings
         return Step::RemoveFinalizer;
     }
     let report = |reason, message| Step::Report(Problem::new(reason, message));
-    let (noun, name, cluster_name) = (K::NOUN, resource.sql_name(), resource.cluster());
+    let noun = K::NOUN;
+    let name = resource.sql_name();
+    let cluster_name = resource.cluster();
     let suspended = |field| {
         let message = format!(
             "MySQLCluster {cluster_name} is {field}. Changes to the {noun} wait until \
@@ -166,7 +168,8 @@ mod tests {
 
     #[test]
     fn only_the_holder_in_an_active_cluster_changes_mysql() {
-        let (deleted, rival) = ("deleting finalizer", Some("b"));
+        let deleted = "deleting finalizer";
+        let rival = Some("b");
         for (traits, cluster, conflicting_holder, is_namespace_terminating, expected) in [
             ("", Active, None, false, "Ensure"),
             ("", Active, rival, false, "Conflict"),

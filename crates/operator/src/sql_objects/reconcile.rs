@@ -67,7 +67,8 @@ impl<'a> Pass<'a> {
             Err(error) => {
                 // Not Found and Conflict mean that the cache was stale.
                 if !matches!(&error, kube::Error::Api(it) if matches!(it.code, 404 | 409)) {
-                    let (kind, name) = (K::kind(&()), resource.name_any());
+                    let kind = K::kind(&());
+                    let name = resource.name_any();
                     tracing::warn!(%kind, name, %error, "failed to update the status");
                 }
                 readiness.recheck_after.min(RETRY_INTERVAL)
@@ -107,7 +108,8 @@ impl<'a> Pass<'a> {
         resource: &mut K,
         step: Step,
     ) -> Result<Option<Readiness>, Problem> {
-        let (noun, name) = (K::NOUN, resource.sql_name().to_owned());
+        let noun = K::NOUN;
+        let name = resource.sql_name().to_owned();
         let event = match step {
             Step::Nothing => return Ok(None),
             Step::Report(problem) => return Err(problem),
@@ -177,7 +179,8 @@ impl<'a> Pass<'a> {
     ) -> Result<(), Problem> {
         let version = resource.resource_version();
         let patch = json!({"metadata": {"resourceVersion": version, "finalizers": finalizers}});
-        let (api, name) = (self.api::<K>(), resource.name_any());
+        let api = self.api::<K>();
+        let name = resource.name_any();
         let patched = api
             .patch(&name, &patch_params(), &Patch::Merge(patch))
             .await;
@@ -201,7 +204,8 @@ impl<'a> Pass<'a> {
         };
         let version = resource.resource_version();
         let patch = json!({"metadata": {"resourceVersion": version}, "status": changes});
-        let (api, name) = (self.api::<K>(), resource.name_any());
+        let api = self.api::<K>();
+        let name = resource.name_any();
         api.patch_status(&name, &patch_params(), &Patch::Merge(patch))
             .await?;
         let mut conditions = before.conditions.iter();

@@ -70,10 +70,12 @@ impl Pass<'_> {
             desired.metadata.resource_version = live.resource_version();
             params = params.force();
         }
-        let (api, name) = (self.api::<Secret>(), desired.name_any());
-        let applied = api.patch(&name, &params, &Patch::Apply(&desired)).await;
-        let applied =
-            applied.map_err(|error| Problem::api(&format!("write Secret {name}"), &error))?;
+        let api = self.api::<Secret>();
+        let name = desired.name_any();
+        let applied = api
+            .patch(&name, &params, &Patch::Apply(&desired))
+            .await
+            .map_err(|error| Problem::api(&format!("write Secret {name}"), &error))?;
         // An apply leaves the annotation if another manager also owns it, as after a restore.
         if applied.annotations().contains_key(ROTATED_AT_ANNOTATION)
             && !desired.annotations().contains_key(ROTATED_AT_ANNOTATION)
@@ -119,7 +121,8 @@ fn is_current(live: &Secret, desired: &Secret) -> bool {
     let live_value = |key: &String| live.data.as_ref()?.get(key);
     let rotated_at = |secret: &Secret| secret.annotations().get(ROTATED_AT_ANNOTATION).cloned();
     let mut data = desired.data.iter().flatten();
-    let (mut labels, mut annotations) = (desired.labels().iter(), desired.annotations().iter());
+    let mut labels = desired.labels().iter();
+    let mut annotations = desired.annotations().iter();
     let mut owners = desired.owner_references().iter();
     data.all(|(key, value)| live_value(key) == Some(value))
         && labels.all(|(key, value)| live.labels().get(key) == Some(value))

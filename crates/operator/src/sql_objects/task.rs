@@ -38,8 +38,10 @@ struct Schedule(BTreeMap<String, (Inputs, Instant)>);
 
 /// Runs until it is dropped.
 pub(super) async fn run(context: Arc<Context>, key: ClusterKey, wake: Arc<Notify>) {
-    let (mut databases, mut users) = (Schedule::default(), Schedule::default());
-    let (caches, passes) = (&context.caches, PassCounter::default());
+    let mut databases = Schedule::default();
+    let mut users = Schedule::default();
+    let caches = &context.caches;
+    let passes = PassCounter::default();
     loop {
         // An unreadable cluster is unknown, not absent.
         if caches.clusters.is_unreadable(&key) {
@@ -85,7 +87,8 @@ impl Schedule {
 }
 
 fn observe_inputs<K: SqlResource>(pass: &Pass<'_>, resource: &K, all: &[Arc<K>]) -> Inputs {
-    let (caches, key) = (&pass.context.caches, pass.key);
+    let caches = &pass.context.caches;
+    let key = pass.key;
     let cluster = caches.clusters.get(key, &key.name);
     let secret_version = |name: String| caches.secrets.get(key, &name)?.resource_version();
     let secrets = resource.owned_secrets().into_iter();

@@ -79,7 +79,8 @@ pub(super) async fn ensure(pass: &mut Pass<'_>, user: &MySQLUser) -> Result<Read
 }
 
 fn ready(user: &MySQLUser, expiry: Option<Timestamp>) -> Readiness {
-    let (account, secret) = (&user.spec.name, connection_secret_name(&user.name_any()));
+    let account = &user.spec.name;
+    let secret = connection_secret_name(&user.name_any());
     let old_password = expiry.map(|time| format!(" The old password is valid until {time:.0}."));
     Readiness::ready(format!(
         "The account {account} matches the spec. Secret {secret} has its credentials.{}",
@@ -107,7 +108,8 @@ fn grace_period(user: &MySQLUser) -> Result<Duration, Problem> {
 /// The instances' TLS Secrets have the same CA certificates as the application Secret, which users
 /// may supply themselves.
 fn trust_bundle(pass: &Pass<'_>) -> Result<String, Problem> {
-    let (cluster, primary) = (&pass.key.name, pass.agents.primary()?);
+    let cluster = &pass.key.name;
+    let primary = pass.agents.primary()?;
     let name = parse_ordinal(cluster, &primary).map(|it| names::tls_secret(cluster, it.0));
     let secret = name.and_then(|name| pass.context.caches.secrets.get(pass.key, &name));
     let bundle = secret.and_then(|secret| secret_text(&secret, TLS_CA));

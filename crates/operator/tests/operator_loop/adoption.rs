@@ -81,7 +81,9 @@ async fn assert_no_action(env: &TestEnv) {
         is_status_behind(env) && offered_adoption(env).is_some()
     })
     .await;
-    let (lost, pods, writes) = (record(env), env.api.all("pods"), acknowledged_writes(env));
+    let lost = record(env);
+    let pods = env.api.all("pods");
+    let writes = acknowledged_writes(env);
     env.advance(SETTLE_TIME).await;
     assert_eq!(record(env), lost);
     assert_eq!(env.api.all("pods"), pods);
@@ -167,9 +169,10 @@ async fn no_adoption_or_failover_while_agent_is_unreachable() {
     let other = format!("shop-{}", (primary.0 + 1) % 3);
     let mute = |mute: bool| {
         let mut ground = env.simulation.lock().unwrap();
-        match mute {
-            true => ground.unresponsive.insert(other.clone()),
-            false => ground.unresponsive.remove(&other),
+        if mute {
+            ground.unresponsive.insert(other.clone())
+        } else {
+            ground.unresponsive.remove(&other)
         };
     };
     mute(true);

@@ -74,10 +74,8 @@ async fn creates_three_instances_and_stays_idle_under_load() {
         );
     }
     env.advance(SETTLE_TIME).await;
-    let (before, commits) = (
-        env.api.writes_and_events(),
-        env.with_model("shop", |s| s.acknowledged()),
-    );
+    let before = env.api.writes_and_events();
+    let commits = env.with_model("shop", |s| s.acknowledged());
     env.advance(IDLE_PERIOD).await;
     assert_eq!(
         env.api.writes_and_events()[before.len()..],
@@ -260,10 +258,8 @@ async fn recreates_pod_on_same_pvc_despite_invalid_spec() {
         let object = env.api.get(plural, NAMESPACE, name).unwrap_or_default();
         object["metadata"]["uid"].clone()
     };
-    let (claim, pod) = (
-        uid("persistentvolumeclaims", "data-shop-0-0"),
-        uid("pods", "shop-0"),
-    );
+    let claim = uid("persistentvolumeclaims", "data-shop-0-0");
+    let pod = uid("pods", "shop-0");
     set_invalid_spec(&env);
     env.api.delete("pods", "shop-0");
     let is_new = |_: &TestEnv| ![pod.clone(), Value::Null].contains(&uid("pods", "shop-0"));

@@ -102,9 +102,10 @@ async fn only_one_of_two_conflicting_clusters_is_provisioned() {
     create(&env, "x-primary");
     let one = |env: &TestEnv| env.is_healthy("x") || env.is_healthy("x-primary");
     env.wait_until("one is Healthy", WAIT_TIMEOUT, one).await;
-    let other = match env.is_healthy("x") {
-        true => "x-primary",
-        false => "x",
+    let other = if env.is_healthy("x") {
+        "x-primary"
+    } else {
+        "x"
     };
     assert_idle(&env).await;
     assert_eq!(env.condition(other, "Reconciled")["reason"], "NameTaken");
@@ -195,7 +196,8 @@ async fn backs_off_in_terminating_namespace() {
     let _process = start_healthy_cluster(&env, "shop", 3).await;
     env.advance(SETTLE_TIME).await;
     let tries = Arc::new(Mutex::new(Vec::new()));
-    let (noted, begun) = (tries.clone(), Instant::now());
+    let noted = tries.clone();
+    let begun = Instant::now();
     env.api.set_faults(Some(Box::new(move |call| {
         let makes = call.plural == "pods" && *call.method == http::Method::POST;
         if makes {

@@ -37,12 +37,16 @@ fn server_id(env: &TestEnv, pod: &str) -> u32 {
 /// Edits every object in the namespace, and removes those for which `edit` returns false.
 fn edit_objects(env: &TestEnv, edit: impl Fn(&ObjectKey, &mut Value) -> bool) {
     env.api.with_store(|store| {
-        let all = store.all().filter(|(key, _)| key.namespace == NAMESPACE);
-        let all: Vec<(ObjectKey, Value)> = all.map(|(k, o)| (k.clone(), o.clone())).collect();
+        let all: Vec<(ObjectKey, Value)> = store
+            .all()
+            .filter(|(key, _)| key.namespace == NAMESPACE)
+            .map(|(k, o)| (k.clone(), o.clone()))
+            .collect();
         for (key, mut object) in all {
-            match edit(&key, &mut object) {
-                true => drop(store.update(&key, object, "katazuke/released")),
-                false => store.remove(&key),
+            if edit(&key, &mut object) {
+                drop(store.update(&key, object, "katazuke/released"));
+            } else {
+                store.remove(&key);
             }
         }
     });

@@ -58,10 +58,8 @@ async fn cluster_allowing_operator_faults(seed: u64) -> (TestEnv, [OperatorProce
 
 /// Until all is as before; what was written until the operator told that the fault is over.
 async fn inject_and_recover(env: &TestEnv, fault: OperatorFault) -> Vec<String> {
-    let (process, primary) = (
-        reported_faults(env).server,
-        env.status("shop")["primary"].clone(),
-    );
+    let process = reported_faults(env).server;
+    let primary = env.status("shop")["primary"].clone();
     let replica = if primary == "shop-1" {
         "shop-2"
     } else {
@@ -75,9 +73,13 @@ async fn inject_and_recover(env: &TestEnv, fault: OperatorFault) -> Vec<String> 
     env.api.delete("pods", replica);
     let is_over = |env: &TestEnv| reported_faults(env).active.is_empty();
     env.wait_until("it is over", WAIT_TIMEOUT, is_over).await;
-    let written = env.api.writes().split_off(before).into_iter();
-    let written = written.take_while(|write| !write.contains(CONFIG_MAP));
-    let written: Vec<String> = written.collect();
+    let written: Vec<String> = env
+        .api
+        .writes()
+        .split_off(before)
+        .into_iter()
+        .take_while(|write| !write.contains(CONFIG_MAP))
+        .collect();
     let ends_it = matches!(
         fault,
         OperatorFault::CrashBeforeWrite | OperatorFault::CrashAfterWrite | OperatorFault::LoseLease

@@ -31,8 +31,11 @@ async fn recreate_cluster(seed: u64, spec: &Value) -> (TestEnv, OperatorProcess)
     env.advance(SETTLE_TIME).await;
     drop(process);
     env.api.with_store(|store| {
-        let all = store.all().filter(|(key, _)| key.namespace == NAMESPACE);
-        let all: Vec<(ObjectKey, Value)> = all.map(|(k, o)| (k.clone(), o.clone())).collect();
+        let all: Vec<(ObjectKey, Value)> = store
+            .all()
+            .filter(|(key, _)| key.namespace == NAMESPACE)
+            .map(|(k, o)| (k.clone(), o.clone()))
+            .collect();
         for (key, mut object) in all {
             // An update keeps the managed fields, which Velero also restores.
             object.as_object_mut().unwrap().remove("status");
@@ -68,7 +71,8 @@ async fn annotation_adopts_recreated_objects() {
     ];
     for (seed, spec) in (0..).zip(specs) {
         let (env, _process) = recreate_cluster(seed, &spec).await;
-        let (before, status) = (credentials(&env), env.status("shop"));
+        let before = credentials(&env);
+        let status = env.status("shop");
         let text = status.to_string();
         assert!(
             text.contains("`kubectl katazuke adopt shop -n db`"),

@@ -112,8 +112,11 @@ async fn delete_with_orphan_policy(env: &TestEnv) {
     env.api.delete("mysqlclusters", "shop");
     env.api.with_store(|store| {
         let owned = |object: &Value| !object["metadata"]["ownerReferences"].is_null();
-        let all = store.all().filter(|(_, object)| owned(object));
-        let all: Vec<(ObjectKey, Value)> = all.map(|(p, o)| (p.clone(), o.clone())).collect();
+        let all: Vec<(ObjectKey, Value)> = store
+            .all()
+            .filter(|(_, object)| owned(object))
+            .map(|(p, o)| (p.clone(), o.clone()))
+            .collect();
         for (place, mut object) in all {
             remove_owner(&mut object);
             store.update(&place, object, "kube-controller-manager");

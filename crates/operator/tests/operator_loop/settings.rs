@@ -85,9 +85,12 @@ async fn config_stays_rejected_while_offline() {
         env.api.change("mysqlclusters", "shop", |shop| {
             shop["spec"]["offline"] = json!(offline);
         });
-        let is_so = |env: &TestEnv| match offline {
-            true => uids(env, "pods").is_empty(),
-            false => env.is_healthy("shop"),
+        let is_so = |env: &TestEnv| {
+            if offline {
+                uids(env, "pods").is_empty()
+            } else {
+                env.is_healthy("shop")
+            }
         };
         env.wait_until("offline, and back", WAIT_TIMEOUT, is_so)
             .await;

@@ -9,10 +9,10 @@ use crate::fake::test_env::{NAMESPACE, TestEnv};
 
 fn create_secret(env: &TestEnv, keys: &[(&str, &str)], owners: &Value) {
     let encoded = |value: &str| json!(ByteString(value.as_bytes().to_vec()));
-    let data = keys
+    let data: serde_json::Map<String, Value> = keys
         .iter()
-        .map(|(key, value)| ((*key).to_owned(), encoded(value)));
-    let data: serde_json::Map<String, Value> = data.collect();
+        .map(|(key, value)| ((*key).to_owned(), encoded(value)))
+        .collect();
     let secret = json!({
         "apiVersion": "v1", "kind": "Secret", "type": "Opaque", "data": data,
         "metadata": {"name": "shop-app", "namespace": NAMESPACE, "ownerReferences": owners},

@@ -125,7 +125,8 @@ async fn expands_only_used_pvcs_and_sizes_new_ones_like_primary() {
 async fn rebuild_replica(env: &TestEnv) -> String {
     let primary = env.primary("shop").unwrap();
     let of = (0..3).find(|of| *of != primary.0).unwrap();
-    let (old, new) = (format!("data-shop-{of}-0"), format!("data-shop-{of}-1"));
+    let old = format!("data-shop-{of}-0");
+    let new = format!("data-shop-{of}-1");
     let uid = get_pvc(env, &old)["metadata"]["uid"].clone();
     let uid = uid.as_str().unwrap();
     env.api.change("mysqlclusters", "shop", |shop| {

@@ -133,8 +133,8 @@ impl RealServers {
     /// Returns the in-use flag of a binlog file; `before_last` is 0 for the newest (fact 4).
     pub fn is_binlog_in_use(&mut self, of: ServerId, before_last: usize) -> Result<bool> {
         let datadir = self.server(of)?.mysqld.datadir();
-        let named = files::indexed_files(&datadir, layout::BINLOG_BASENAME);
-        let named = named.map_err(|error| error.to_string())?;
+        let named = files::indexed_files(&datadir, layout::BINLOG_BASENAME)
+            .map_err(|error| error.to_string())?;
         let path = named
             .len()
             .checked_sub(1 + before_last)
@@ -179,9 +179,10 @@ impl TestServer {
         if self.paused {
             return Ok(ServerSnapshot::Paused);
         }
-        let said = match self.mysqld.is_running() {
-            true => Some(self.query_state().await?),
-            false => None,
+        let said = if self.mysqld.is_running() {
+            Some(self.query_state().await?)
+        } else {
+            None
         };
         let files = self.read_binlogs()?;
         if let Some(said) = &said {
@@ -280,8 +281,8 @@ impl TestServer {
     }
 
     fn end_of_binlog(&self) -> Result<BinlogPosition> {
-        let path = files::last_file(&self.mysqld.datadir(), layout::BINLOG_BASENAME);
-        let path = path.map_err(|error| error.to_string())?;
+        let path = files::last_file(&self.mysqld.datadir(), layout::BINLOG_BASENAME)
+            .map_err(|error| error.to_string())?;
         let size = std::fs::metadata(&path).map_err(|error| error.to_string())?;
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         Ok((name.into_owned(), size.len()))

@@ -84,16 +84,15 @@ impl<'a> FloorScript<'a> {
         account: &'a FloorAccount,
     ) -> Result<Self, HarnessError> {
         harness.patch_cluster(name, json!({"spec": {"paused": true}}))?;
-        let (primary, mut pods) = (primary_pod(harness, name)?, harness.pods(name)?);
+        let primary = primary_pod(harness, name)?;
+        let mut pods = harness.pods(name)?;
         pods.sort_by_key(|pod| pod.name_any() != primary);
         let mut servers = Vec::new();
         for pod in pods {
             let processes = harness.processes(&name.namespace, &pod.name_any())?;
             processes.signal_agent(Signal::SIGSTOP)?;
-            let (login, ordinal) = (
-                (USER, &*account.password),
-                pod.labels().get(labels::ORDINAL),
-            );
+            let login = (USER, &*account.password);
+            let ordinal = pod.labels().get(labels::ORDINAL);
             let address = pod_address(&pod).ok_or_else(|| missing(name, "Pod IP"))?;
             servers.push(Server {
                 session: harness.session_as(&name.namespace, &pod.name_any(), login)?,
@@ -148,10 +147,11 @@ impl<'a> FloorScript<'a> {
             return successor.run(&[&format!("DO WAIT_FOR_EXECUTED_GTID_SET('{executed}')")]);
         }
         primary.run(&["SET GLOBAL offline_mode=ON"])?;
-        match scenario == BenchScenario::Pod {
+        if scenario == BenchScenario::Pod {
             // Kubernetes removes the endpoint of a deleted Pod.
-            true => self.route_to("none"),
-            false => Ok(()),
+            self.route_to("none")
+        } else {
+            Ok(())
         }
     }
 
@@ -197,10 +197,8 @@ impl<'a> FloorScript<'a> {
         let services: Api<Service> = Api::namespaced(self.harness.client(), &self.name.namespace);
         let selector = json!({labels::ROLE: null, labels::ORDINAL: ordinal});
         let patch = Patch::Merge(json!({"spec": {"selector": selector}}));
-        let (service, params) = (
-            names::primary_service(&self.name.name),
-            PatchParams::default(),
-        );
+        let service = names::primary_service(&self.name.name);
+        let params = PatchParams::default();
         let patched = services.patch(&service, &params, &patch);
         let patched = self.harness.api_request("patch the Service", patched);
         patched.map(drop)

@@ -213,8 +213,10 @@ pub fn table(rows: &[FaultTimings]) -> Table {
         let mut floor = row.floor.clone();
         floor.sort_unstable();
         let floor = floor.get(floor.len() / 2);
-        let percent = gaps.get(gaps.len() / 2).zip(floor);
-        let percent = percent.and_then(|(gap, floor)| (gap * 100).checked_div(*floor));
+        let percent = gaps
+            .get(gaps.len() / 2)
+            .zip(floor)
+            .and_then(|(gap, floor)| (gap * 100).checked_div(*floor));
         table.row([
             row.title.clone(),
             gaps.len().to_string(),

@@ -208,9 +208,10 @@ mod tests {
 
     /// Before the fault, shop-1 is the primary of epoch 1.
     fn decide<'a>(fault: &Fault, now: &'a Snapshot, history: &WriteHistory) -> Decision<'a> {
-        let goal = match *fault == Fault::CrashNode {
-            true => Goal::Available,
-            false => Goal::Healthy,
+        let goal = if *fault == Fault::CrashNode {
+            Goal::Available
+        } else {
+            Goal::Healthy
         };
         let before = &healthy("shop-1", 1);
         Step {
@@ -234,7 +235,8 @@ mod tests {
 
     #[test]
     fn force_delete_completes_when_the_new_pod_is_ready() {
-        let (fault, history) = (Fault::ForceDeletePod, probes("shop-0", RECOVERED));
+        let fault = Fault::ForceDeletePod;
+        let history = probes("shop-0", RECOVERED);
         let mut now = healthy("shop-0", 2);
         assert_eq!(decide(&fault, &now, &history), AwaitEffect);
         now.ready_pods.insert("shop-1".into(), "new".into());

@@ -92,9 +92,10 @@ impl<'a, C: Environment> StepRunner<'a, C> {
                 continue;
             };
             let until_micros = writer_clock(&end.history);
-            let gap = write_gap(&end.history, since_micros, until_micros);
-            let gap = gap.ok_or_else(|| DemoError::NoGap {
-                step: fault.title().to_owned(),
+            let gap = write_gap(&end.history, since_micros, until_micros).ok_or_else(|| {
+                DemoError::NoGap {
+                    step: fault.title().to_owned(),
+                }
             })?;
             let recovery = end.recovered_at.duration_since(injected_at);
             let step = StepMeasurement {
@@ -194,11 +195,13 @@ impl<'a, C: Environment> StepRunner<'a, C> {
     fn snapshot(&self) -> Result<Snapshot, HarnessError> {
         // Pods first, so that the status is at least as recent as they are.
         let pods = self.harness.pods(&self.name)?;
-        let picture = self.harness.snapshot(&self.name)?;
-        let picture = picture.ok_or_else(|| HarnessError::MissingField {
-            what: format!("namespace {}", self.name.namespace),
-            field: "MySQLCluster",
-        })?;
+        let picture =
+            self.harness
+                .snapshot(&self.name)?
+                .ok_or_else(|| HarnessError::MissingField {
+                    what: format!("namespace {}", self.name.namespace),
+                    field: "MySQLCluster",
+                })?;
         Ok(Snapshot::of(&picture, &pods))
     }
 

@@ -32,7 +32,6 @@ pub struct StepMeasurement {
 pub struct DemoReport {
     /// From `kubectl apply` to Healthy.
     pub ready_seconds: f64,
-    /// The steps.
     pub steps: Vec<StepMeasurement>,
     /// Who acknowledged, one after another.
     pub terms: Vec<PrimaryTerm>,
@@ -110,7 +109,6 @@ impl DemoReport {
     }
 }
 
-/// Milliseconds as seconds.
 pub(super) fn seconds(milliseconds: u64) -> f64 {
     std::time::Duration::from_millis(milliseconds).as_secs_f64()
 }

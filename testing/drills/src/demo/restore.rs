@@ -54,10 +54,8 @@ pub(super) fn drop_table_and_restore(
         time: Some(time.to_string()),
         ..api::RestoreSpec::default()
     });
-    let (clusters, started) = (
-        Api::namespaced(harness.client(), &name.namespace),
-        terminal.seconds(),
-    );
+    let clusters = Api::namespaced(harness.client(), &name.namespace);
+    let started = terminal.seconds();
     let parameters = PostParams::default();
     harness.api_request(
         format!("create {restored}"),

@@ -46,7 +46,6 @@ impl Fault {
 pub enum LeaderLocation {
     /// On another node.
     Elsewhere,
-    /// On the node that crashed.
     OnCrashedNode,
 }
 
@@ -61,7 +60,6 @@ impl Workload for Writer {
 pub struct DemoRun<'a> {
     /// The stage.
     pub harness: &'a TestHarness,
-    /// The cluster.
     pub name: MysqlClusterName,
     writer: Option<Writer>,
     /// Errors in logs.
@@ -89,7 +87,8 @@ impl<'a> DemoRun<'a> {
 
     /// Injects a fault and measures the recovery.
     pub fn measure(&mut self, fault: &Fault, terminal: &mut Terminal) -> Result<(), DemoError> {
-        let (harness, name) = (self.harness, &self.name);
+        let harness = self.harness;
+        let name = &self.name;
         let writer = self.writer.as_mut().ok_or(DemoError::WriterStopped)?;
         self.steps.measure(fault, writer, terminal, |primary| {
             match fault {
@@ -138,11 +137,16 @@ impl<'a> DemoRun<'a> {
 
 /// Returns where the leading operator ran, if there was one.
 fn crash_node(harness: &TestHarness, node: &str) -> Result<Option<LeaderLocation>, DemoError> {
-    let leader = harness.find_leader()?;
-    let leader = leader.map(|pod| harness.node_of(&pod)).transpose()?;
+    let leader = harness
+        .find_leader()?
+        .map(|pod| harness.node_of(&pod))
+        .transpose()?;
     harness.cluster.node(node)?.crash()?;
-    Ok(leader.map(|leader| match leader == node {
-        true => LeaderLocation::OnCrashedNode,
-        false => LeaderLocation::Elsewhere,
+    Ok(leader.map(|leader| {
+        if leader == node {
+            LeaderLocation::OnCrashedNode
+        } else {
+            LeaderLocation::Elsewhere
+        }
     }))
 }

@@ -17,7 +17,8 @@ pub(super) fn verify_data(
     history: &WriteHistory,
     terminal: &mut Terminal,
 ) -> Result<(), DemoError> {
-    let (harness, name) = (play.harness, play.name.clone());
+    let harness = play.harness;
+    let name = play.name.clone();
     let agreement = harness.check_consistency(&name, TABLE, history, terminal)?;
     let executed = agreement
         .copies

@@ -311,10 +311,8 @@ impl<'a> DrillContext<'a> {
 
     /// Waits until a primary other than the initial one is available.
     pub(super) fn wait_for_failover(&mut self) -> Result<StatusSnapshot, DrillError> {
-        let (epoch, former) = (
-            self.initial.epoch(),
-            self.initial.primary().map(str::to_owned),
-        );
+        let epoch = self.initial.epoch();
+        let former = self.initial.primary().map(str::to_owned);
         // The record is written first, the conditions after it.
         self.wait_until("a failover", |snapshot| {
             snapshot.epoch() > epoch
@@ -365,7 +363,8 @@ impl<'a> DrillContext<'a> {
             seconds_max: HEALTHY_SECONDS_MAX,
         };
         let name = self.name.clone();
-        let (harness, writer) = (self.harness, &mut self.writer);
+        let harness = self.harness;
+        let writer = &mut self.writer;
         harness.wait(&wait, self.terminal, &name, |_| {
             let good = writer.history()?.successful_probes_since(now);
             Ok((good >= REQUIRED_PROBES).then_some(()))
@@ -405,7 +404,8 @@ impl<'a> DrillContext<'a> {
             what: &what,
             seconds_max: REPORT_SECONDS_MAX,
         };
-        let (name, passwords) = (self.name.clone(), self.passwords);
+        let name = self.name.clone();
+        let passwords = self.passwords;
         self.harness.wait(&wait, self.terminal, &name, |harness| {
             let asked = harness.admin_session(&name.namespace, pod, passwords);
             // A server that has just been killed does not answer: not yet.
@@ -422,7 +422,8 @@ impl<'a> DrillContext<'a> {
             what: &what,
             seconds_max: REPORT_SECONDS_MAX,
         };
-        let (since, name) = (self.began_micros, self.name.clone());
+        let since = self.began_micros;
+        let name = self.name.clone();
         let events: Api<Event> = Api::namespaced(self.harness.client(), self.namespace());
         self.harness.wait(&wait, self.terminal, &name, |harness| {
             let all = ListParams::default();

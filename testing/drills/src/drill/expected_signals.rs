@@ -242,7 +242,6 @@ const ALL: &[(u16, &str, ExpectedSignals)] = &[
     (171, "StatusRestored", STATUS_BEHIND),
 ];
 
-/// The expected signals of a drill.
 pub(super) fn for_drill(number: u16) -> Option<&'static ExpectedSignals> {
     let found = ALL.iter().find(|(of, _, _)| *of == number);
     found.map(|(_, _, expected)| expected)

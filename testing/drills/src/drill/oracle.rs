@@ -103,24 +103,28 @@ fn verify_recovery(
     let last = context.wait_until_healthy()?;
     let healthy_seconds = Duration::from_micros(wall_micros() - healed).as_secs_f64();
     let MysqlClusterName { namespace, name } = &context.name;
-    let (here, which) = (["--namespace", namespace], format!("mysqlcluster/{name}"));
+    let here = ["--namespace", namespace];
+    let which = format!("mysqlcluster/{name}");
     let wait = ["wait", &which, "--for=condition=Ready", READY_TIMEOUT_FLAG];
     // The context's kubectl would record a fault time.
     context.harness.cluster.kubectl(here.iter().chain(&wait))?;
     verify_idle(context)?;
     let now = context.pvcs()?;
-    let gone = claims.difference(&now);
-    let gone = gone.filter(|claim| !context.deleted_pvcs.contains(claim));
-    let gone: Vec<String> = gone.map(|(name, _)| name.clone()).collect();
+    let gone: Vec<String> = claims
+        .difference(&now)
+        .filter(|claim| !context.deleted_pvcs.contains(claim))
+        .map(|(name, _)| name.clone())
+        .collect();
     if !gone.is_empty() {
         return Err(DrillError::PvcsDeleted(gone.join(", ")));
     }
     logs.scan(context.harness)?;
-    match logs.errors().is_empty() {
-        true => Ok((last, healthy_seconds)),
-        false => Err(DrillError::LogErrors(
+    if logs.errors().is_empty() {
+        Ok((last, healthy_seconds))
+    } else {
+        Err(DrillError::LogErrors(
             logs.errors().iter().cloned().collect(),
-        )),
+        ))
     }
 }
 
@@ -156,20 +160,22 @@ fn verify_signals(
     violations.extend(check_available_condition(heard, history));
     let judged = harness.cluster.kstatus(&kstatus_input(heard))?;
     violations.extend(check_kstatus(heard, &judged));
-    match violations.is_empty() {
-        true => Ok(spoken),
-        false => Err(DrillError::Signals {
+    if violations.is_empty() {
+        Ok(spoken)
+    } else {
+        Err(DrillError::Signals {
             violations,
             timeline: timeline_path(table),
-        }),
+        })
     }
 }
 
 fn verify_single_primary(history: &WriteHistory, changes: u64) -> Result<(), DrillError> {
     let terms = primary_terms(history).len();
-    match terms as u64 > changes + 1 {
-        true => Err(DrillError::TwoPrimaries { terms, changes }),
-        false => Ok(()),
+    if terms as u64 > changes + 1 {
+        Err(DrillError::TwoPrimaries { terms, changes })
+    } else {
+        Ok(())
     }
 }
 
@@ -185,9 +191,10 @@ fn verify_writes(
     let verdict = harness
         .check_consistency(name, table, history, terminal)?
         .verdict;
-    match verdict.is_consistent() || (loss_accepted && verdict.unexpected.is_empty()) {
-        true => Ok(verdict.lost.len()),
-        false => Err(DrillError::VerificationFailed(Box::new(verdict))),
+    if verdict.is_consistent() || (loss_accepted && verdict.unexpected.is_empty()) {
+        Ok(verdict.lost.len())
+    } else {
+        Err(DrillError::VerificationFailed(Box::new(verdict)))
     }
 }
 

@@ -233,15 +233,17 @@ fn inject_and_recover(
     let mut instances = vec![context.primary()?];
     instances.extend(context.replicas()?);
     let before = context.snapshot()?.epoch();
-    let (began, at) = (Instant::now(), wall_micros());
+    let began = Instant::now();
+    let at = wall_micros();
     let mut titles = Vec::new();
     for (fault, whom) in &blow.faults {
         let found = faults().nth(*fault).zip(instances.get(*whom));
         let ((title, break_it), pod) =
             found.ok_or_else(|| DrillError::Assertion("an instance is missing".to_owned()))?;
-        match is_control_plane_fault(*fault) {
-            true => context.print_progress(title),
-            false => context.print_progress(&format!("{title} ({pod})")),
+        if is_control_plane_fault(*fault) {
+            context.print_progress(title);
+        } else {
+            context.print_progress(&format!("{title} ({pod})"));
         }
         break_it(context, pod)?;
         titles.push(*title);

@@ -31,9 +31,7 @@ const WRITER_SECONDS_MAX: u64 = 1800;
 /// How a drill ended.
 #[derive(Debug)]
 pub struct DrillReport {
-    /// Its number.
     pub number: u16,
-    /// Its name.
     pub name: String,
     /// What was measured, or what failed.
     pub result: Result<DrillMeasurement, String>,
@@ -159,7 +157,8 @@ impl<'a> DrillRunner<'a> {
         setup: ClusterSetup,
         terminal: &mut Terminal,
     ) -> Result<(), DrillError> {
-        let (harness, namespace) = (self.harness, &name.namespace);
+        let harness = self.harness;
+        let namespace = &name.namespace;
         let namespaces: Api<k8s_openapi::api::core::v1::Namespace> = Api::all(harness.client());
         let delete = async {
             match namespaces
@@ -200,7 +199,8 @@ pub(super) fn run_and_verify(
     plot: &RunSpec,
     script: impl FnOnce(&mut DrillContext<'_>, &mut LogScan) -> Result<(), DrillError>,
 ) -> Result<DrillMeasurement, DrillError> {
-    let (harness, name) = (context.harness, context.name.clone());
+    let harness = context.harness;
+    let name = context.name.clone();
     let mut logs = LogScan::default();
     // What was said before is not this drill's.
     logs.skip_existing(harness)?;

@@ -20,8 +20,11 @@ pub fn seed_table(rounds: &[SeedResult]) -> Table {
     let all: Vec<&InjectionResult> = rounds.iter().flat_map(|round| &round.completed).collect();
     let mut table = Table::new(&HEADER);
     for title in fault_titles().chain([DOUBLE_FAULT_ROW]) {
-        let ours = all.iter().copied().filter(|one| row_title(one) == title);
-        let ours: Vec<&InjectionResult> = ours.collect();
+        let ours: Vec<&InjectionResult> = all
+            .iter()
+            .copied()
+            .filter(|one| row_title(one) == title)
+            .collect();
         if !ours.is_empty() {
             table.row(cells(title, &ours));
         }
@@ -38,8 +41,10 @@ fn row_title(survived: &InjectionResult) -> &'static str {
 }
 
 fn cells(title: &str, survived: &[&InjectionResult]) -> [String; 5] {
-    let gaps = survived.iter().filter_map(|one| one.gap_milliseconds);
-    let mut gaps: Vec<u64> = gaps.collect();
+    let mut gaps: Vec<u64> = survived
+        .iter()
+        .filter_map(|one| one.gap_milliseconds)
+        .collect();
     gaps.sort_unstable();
     let failovers: u64 = survived.iter().map(|one| one.failovers).sum();
     [
@@ -52,13 +57,17 @@ fn cells(title: &str, survived: &[&InjectionResult]) -> [String; 5] {
 }
 
 fn median(sorted: &[u64]) -> Option<u64> {
-    let (low, high) = (sorted.len().checked_sub(1)? / 2, sorted.len() / 2);
+    let low = sorted.len().checked_sub(1)? / 2;
+    let high = sorted.len() / 2;
     Some(u64::midpoint(sorted[low], sorted[high]))
 }
 
 /// The write totals and the command to reproduce each failed seed.
 pub fn seed_summary(rounds: &[SeedResult]) -> String {
-    let (mut tried, mut acknowledged, mut lost, mut unknown) = (0, 0, 0, 0);
+    let mut tried = 0;
+    let mut acknowledged = 0;
+    let mut lost = 0;
+    let mut unknown = 0;
     for round in rounds {
         match &round.result {
             Ok(measured) => {
@@ -119,7 +128,8 @@ mod tests {
 
     #[test]
     fn table_has_row_per_injected_fault() {
-        let (kill, crash) = ("kill mysqld", "crash the node");
+        let kill = "kill mysqld";
+        let crash = "crash the node";
         let one = vec![
             injection_result(&[crash], 1, Some(4000)),
             injection_result(&[kill], 1, Some(1000)),

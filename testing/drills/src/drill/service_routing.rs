@@ -46,10 +46,8 @@ impl DrillContext<'_> {
                 .cluster
                 .kubectl(api.iter().copied().chain([output.as_str()]))
         };
-        let (address, port) = (
-            field(".endpoints[0].addresses[0]")?,
-            field(".ports[0].port")?,
-        );
+        let address = field(".endpoints[0].addresses[0]")?;
+        let port = field(".ports[0].port")?;
         let port = port.trim().parse();
         let port: u16 =
             port.map_err(|_| DrillError::Assertion("invalid API server port".to_owned()))?;

@@ -34,8 +34,9 @@ pub fn soak(minutes: u64, first: u64) -> Result<SoakReport, DrillError> {
     let mut terminal = Terminal::new();
     let harness = start_test_bed(BuildProfile::Debug, &mut terminal)?;
     let end = Instant::now() + Duration::from_secs(60 * minutes);
-    let new = (first..).filter(|seed| !kept.contains(seed));
-    let new = new.take_while(|_| Instant::now() < end);
+    let new = (first..)
+        .filter(|seed| !kept.contains(seed))
+        .take_while(|_| Instant::now() < end);
     let mut rounds = Vec::new();
     let played = run_seeds(
         &harness,
@@ -100,15 +101,19 @@ fn parse_seeds(text: &str) -> Vec<u64> {
 fn save_failed_seed(round: &SeedResult) -> Result<(), DrillError> {
     let path: &Path = &seeds_path();
     let text = read(path)?;
-    match parse_seeds(&text).contains(&round.seed) {
-        true => Ok(()),
-        false => Ok(write(path, text + &seed_line(round))?),
+    if parse_seeds(&text).contains(&round.seed) {
+        Ok(())
+    } else {
+        Ok(write(path, text + &seed_line(round))?)
     }
 }
 
 fn seed_line(SeedResult { seed, result, .. }: &SeedResult) -> String {
-    let why = result.as_ref().err().map(ToString::to_string);
-    let why = why.unwrap_or_default();
+    let why = result
+        .as_ref()
+        .err()
+        .map(ToString::to_string)
+        .unwrap_or_default();
     format!("{seed} {}\n", error_summary(&why))
 }
 

@@ -62,7 +62,8 @@ impl DrillContext<'_> {
         };
         let about = MysqlClusterName::new(OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT);
         let found = self.harness.wait(&wait, self.terminal, &about, |harness| {
-            let (all, leader) = (operators(harness)?, leader(harness)?);
+            let all = operators(harness)?;
+            let leader = leader(harness)?;
             let (mut leads, mut stands_by): (Vec<_>, Vec<_>) = all
                 .into_iter()
                 .partition(|operator| Some(&operator.pod) == leader.as_ref());
@@ -90,13 +91,14 @@ impl DrillContext<'_> {
     /// Fails if leadership moved, which would make the drill ineffective.
     pub(super) fn check_is_leader(&self, operator: &OperatorPod) -> Result<(), DrillError> {
         let leader = leader(self.harness)?;
-        match leader.as_ref() == Some(&operator.pod) {
-            true => Ok(()),
-            false => Err(DrillError::Assertion(format!(
+        if leader.as_ref() == Some(&operator.pod) {
+            Ok(())
+        } else {
+            Err(DrillError::Assertion(format!(
                 "expected leader {}, found {}",
                 operator.pod,
                 leader.as_deref().unwrap_or("none")
-            ))),
+            )))
         }
     }
 
@@ -141,8 +143,10 @@ impl DrillContext<'_> {
         let events: Api<Event> = Api::namespaced(self.harness.client(), &self.name.namespace);
         let all = ListParams::default();
         let list = self.harness.api_request("list events", events.list(&all))?;
-        let told = list.items.into_iter();
-        let told = told.filter(|event| event.reason.as_deref() == Some(reason));
+        let told = list
+            .items
+            .into_iter()
+            .filter(|event| event.reason.as_deref() == Some(reason));
         Ok(told
             .filter_map(|event| Some((event.metadata.uid?, event.metadata.resource_version?)))
             .collect())

@@ -105,9 +105,12 @@ pub fn signals_markdown(former: &str, reports: &[DrillReport]) -> String {
 }
 
 fn signal_cells(report: &DrillReport, spoken: &ObservedSignals) -> [String; 8] {
-    let words = spoken.cells.iter().map(|cell| match cell.is_empty() {
-        true => "–".to_owned(),
-        false => cell.clone(),
+    let words = spoken.cells.iter().map(|cell| {
+        if cell.is_empty() {
+            "–".to_owned()
+        } else {
+            cell.clone()
+        }
     });
     let seconds = spoken.seconds.map(|seconds| format!("{seconds:.1} s"));
     let mut cells = [report.number.to_string(), report.name.clone()]

@@ -21,7 +21,6 @@ struct AlertScenario {
     passwords: AgentPasswordWatcher,
 }
 
-/// An alert of this cluster.
 fn cluster_alert(field: &ClusterFixture, alert: &str) -> String {
     format!("{alert} {}", field.name)
 }
@@ -129,7 +128,8 @@ impl AlertScenario {
 
     fn full_and_slow_disks_errant_writes_and_lag(&mut self) {
         let [errant, slow] = self.replicas();
-        let (shop, small) = (&self.shop, &self.small);
+        let shop = &self.shop;
+        let small = &self.small;
         let writer = shop.writer(1);
         let processes = test_bed()
             .processes(&small.name.namespace, "shop-0")
@@ -169,7 +169,8 @@ impl AlertScenario {
     }
 
     fn pause_and_operator_partition(&mut self) {
-        let (shop, small) = (&self.shop, &self.small);
+        let shop = &self.shop;
+        let small = &self.small;
         let snapshot = shop.wait_until_healthy();
         small.apply_spec(&json!({"paused": true}));
         let primary: Pod = test_bed()
@@ -199,7 +200,8 @@ impl AlertScenario {
 
     fn lost_data_and_no_ackers(&mut self) {
         let replicas = self.replicas();
-        let (shop, small) = (&self.shop, &self.small);
+        let shop = &self.shop;
+        let small = &self.small;
         small.kubectl(&["delete", "--wait=false", "pvc/data-shop-0-0", "pod/shop-0"]);
         let processes =
             replicas.map(|pod| test_bed().processes(&shop.name.namespace, &pod).unwrap());

@@ -37,8 +37,7 @@ fn case(path: &Path) -> ValidationCase {
         let line = text.lines().find_map(|line| line.strip_prefix(key));
         line.map(|rest| rest.trim().to_owned())
     };
-    let documents = serde_yaml_ng::Deserializer::from_str(&text);
-    let mut documents: Vec<DynamicObject> = documents
+    let mut documents: Vec<DynamicObject> = serde_yaml_ng::Deserializer::from_str(&text)
         .map(|document| DynamicObject::deserialize(document).unwrap())
         .collect();
     let judged = documents.pop().unwrap();

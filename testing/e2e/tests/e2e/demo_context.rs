@@ -48,7 +48,8 @@ impl User {
         let config = kubectl("config view --raw --flatten --output=json");
         let mut config: Value = serde_json::from_str(&config).unwrap();
         edit_credentials(&mut config["users"][0]["user"]);
-        let (kubeconfig, xtask) = (home.path().join("kubeconfig"), home.path().join("xtask"));
+        let kubeconfig = home.path().join("kubeconfig");
+        let xtask = home.path().join("xtask");
         std::fs::write(&kubeconfig, config.to_string()).unwrap();
         std::fs::copy(testbed::workload::xtask_binary().unwrap(), &xtask).unwrap();
         for path in [home.path(), &kubeconfig, &xtask] {

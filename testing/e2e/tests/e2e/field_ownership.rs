@@ -27,7 +27,8 @@ fn time_until(cluster: &ClusterFixture, what: &str, predicate: impl Fn() -> bool
 #[test]
 fn w2_preserves_foreign_metadata() {
     let cluster = idle_cluster("w2", &json!({"replicas": 2}));
-    let (children, pods) = (cluster.children(), cluster.pods());
+    let children = cluster.children();
+    let pods = cluster.pods();
     assert_eq!(children.len(), 13, "{children:#?}");
     let foreign = json!({"metadata": {
         "labels": {"team.example/owner": "them"},
@@ -180,10 +181,8 @@ fn w4_migrates_old_field_manager_without_events() {
 #[test]
 fn w5_preserves_manual_pvc_expansion() {
     let cluster = idle_cluster("w5", &json!({}));
-    let (claim, size) = (
-        "persistentvolumeclaim/data-shop-0-0",
-        "/spec/resources/requests/storage",
-    );
+    let claim = "persistentvolumeclaim/data-shop-0-0";
+    let size = "/spec/resources/requests/storage";
     let larger = json!({"spec": {"resources": {"requests": {"storage": "500Mi"}}}});
     cluster.kubectl(&["patch", claim, "--patch", &larger.to_string()]);
     cluster.wait_until("the volume to be larger", |_| {
@@ -295,7 +294,8 @@ fn w9_equivalent_quantities_cause_no_update() {
         })
     };
     let cluster = idle_cluster("w9", &amounts("409600Ki", "50m", "256Mi"));
-    let (pods, children) = (cluster.pods(), resource_versions(&cluster));
+    let pods = cluster.pods();
+    let children = resource_versions(&cluster);
     for other in [
         amounts("400Mi", "0.05", "262144Ki"),
         amounts("419430400", "0.050", "268435456"),

@@ -124,7 +124,8 @@ fn w6_prune_deletes_only_removed_cluster() {
         );
     }
     ClusterFixture::wait_until_idle(&[&cluster]);
-    let (pods, begun) = (cluster.pods(), audit_log_position());
+    let pods = cluster.pods();
+    let begun = audit_log_position();
     let said = apply_and_prune(&namespace, &["shop"]);
     assert!(
         said.contains("mysqlcluster.mysql.katazuke.dev/other pruned"),

@@ -126,7 +126,8 @@ fn supply_nodes_and_storage_class(spec: &Value) {
 
 fn supply_certificate(cluster: &ClusterFixture, spec: &mut Value) {
     if spec["tls"]["secretName"].is_string() {
-        let (name, namespace) = (&cluster.name.name, &cluster.name.namespace);
+        let name = &cluster.name.name;
+        let namespace = &cluster.name.namespace;
         let names = [
             format!("*.{name}.{namespace}.svc"),
             format!("{name}-primary.{namespace}.svc"),

@@ -34,8 +34,10 @@ const EXPECTED_ALERTS: [&str; 11] = [
 #[test]
 fn every_alert_has_a_unit_test_and_all_of_them_pass() {
     let folder = project_root().join("monitoring/tests");
-    let files = std::fs::read_dir(folder).unwrap();
-    let files: Vec<_> = files.map(|file| file.unwrap().path()).collect();
+    let files: Vec<_> = std::fs::read_dir(folder)
+        .unwrap()
+        .map(|file| file.unwrap().path())
+        .collect();
     let texts: Vec<_> = files.iter().map(std::fs::read_to_string).collect();
     for alert in alerts(RULES) {
         let expected = format!("alertname=\"{alert}\"");
@@ -55,8 +57,9 @@ fn port(of: &FakeExporter, pod: &str, labels: &[(&str, &str)]) -> ScrapeTarget {
         ("pod_container_port_name", "probes"),
     ];
     let known = known.map(|(name, value)| (format!("__meta_kubernetes_{name}"), value.to_owned()));
-    let labels = labels.iter();
-    let labels = labels.map(|(name, value)| (meta_label(name), (*value).to_owned()));
+    let labels = labels
+        .iter()
+        .map(|(name, value)| (meta_label(name), (*value).to_owned()));
     ScrapeTarget {
         address: of.address().to_string(),
         labels: known.into_iter().chain(labels).collect::<BTreeMap<_, _>>(),

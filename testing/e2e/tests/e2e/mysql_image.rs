@@ -142,7 +142,8 @@ fn resolves(field: &ClusterFixture, pod: &str, host: &str) -> bool {
 fn agent_survives_an_unresolvable_peer_name() {
     MysqlImage::V8_4.check_available().unwrap();
     let field = ClusterFixture::create("mysql-image", &json!({"replicas": 2, "image": MYSQL_8_4}));
-    let (namespace, cluster) = (&field.name.namespace, &field.name.name);
+    let namespace = &field.name.namespace;
+    let cluster = &field.name.name;
     let primary = field.wait_until_healthy().primary().unwrap().to_owned();
     let replica = u32::from(primary == names::instance(cluster, 0));
     let peer = names::instance_host(namespace, cluster, replica);

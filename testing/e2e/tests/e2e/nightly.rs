@@ -70,7 +70,8 @@ fn w6_repeated_apply_preserves_field_ownership() {
     let cluster = ClusterFixture::create("w6", &json!({"replicas": 3}));
     cluster.wait_until_healthy();
     ClusterFixture::wait_until_idle(&[&cluster]);
-    let (children, pods) = (cluster.children(), cluster.pods());
+    let children = cluster.children();
+    let pods = cluster.pods();
     let foreign = json!({"metadata": {
         "labels": {"argocd.example/instance": "shop"},
         "annotations": {"argocd.example/tracking": "shop"},
@@ -79,10 +80,8 @@ fn w6_repeated_apply_preserves_field_ownership() {
         cluster.apply_as("argocd", child, &foreign);
     }
     ClusterFixture::wait_until_idle(&[&cluster]);
-    let (before, ours) = (
-        audit_log_position(),
-        metadata_and_specs(&cluster, &children),
-    );
+    let before = audit_log_position();
+    let ours = metadata_and_specs(&cluster, &children);
     let begun = Instant::now();
     let mut applied = 0;
     while begun.elapsed() < APPLY_DURATION {

@@ -84,7 +84,8 @@ impl TestNamespace {
 
     /// The names of clusters that are not being deleted.
     fn cluster_names(&self) -> Vec<String> {
-        let (clusters, all) = (self.clusters(), ListParams::default());
+        let clusters = self.clusters();
+        let all = ListParams::default();
         let listed = self
             .harness
             .api_request("list", async { clusters.list(&all).await })
@@ -137,11 +138,9 @@ fn rejects_deleting_protected_cluster() {
     }
     place.kubectl(&["delete", "mysqlcluster", "unset"]).unwrap();
     // Of a collection each is asked for.
-    let (clusters, all, now) = (
-        place.clusters(),
-        ListParams::default(),
-        DeleteParams::default(),
-    );
+    let clusters = place.clusters();
+    let all = ListParams::default();
+    let now = DeleteParams::default();
     let collection = async { clusters.delete_collection(&now, &all).await };
     let answer = place.harness.api_request("delete all", collection);
     assert!(answer.is_err(), "a collection with a protected one in it");

@@ -80,7 +80,8 @@ pub(crate) fn change_example(cluster: &ClusterFixture, max_connections: u32, col
 /// Each client reads the connection Secret before every login.
 fn rotate_under_reconnects(cluster: &ClusterFixture) {
     let old = credentials(cluster);
-    let (logins, is_done) = (AtomicU32::new(0), AtomicBool::new(false));
+    let logins = AtomicU32::new(0);
+    let is_done = AtomicBool::new(false);
     let address = cluster.service_address("primary");
     std::thread::scope(|scope| {
         let _stop = Undo(|| is_done.store(true, SeqCst));

@@ -3,9 +3,7 @@
 /// A fault and the test or lint that covers it outside the simulator.
 #[derive(Debug, Clone, Copy)]
 pub struct UnmodeledFault {
-    /// Its number.
     pub number: u16,
-    /// Its name.
     pub name: &'static str,
     /// The file that shows it, from the root of the project.
     pub file: &'static str,
@@ -43,7 +41,7 @@ pub const UNMODELED_FAULTS: &[UnmodeledFault] = &[
     unmodeled(
         53,
         "SecretDeleted",
-        "testing/e2e/tests/e2e/deletion.rs",
+        "testing/e2e/tests/e2e/deletion/mod.rs",
         "fn c6_recreates_deleted_objects_under_load",
     ),
     unmodeled(

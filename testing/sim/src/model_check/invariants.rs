@@ -125,9 +125,10 @@ impl ModelState {
             ));
         }
         let moved = now.primary != next.primary || now.ackers != next.ackers || now.k != next.k;
-        match moved {
-            true => self.check_replicated(next, self.acknowledged),
-            false => Ok(()),
+        if moved {
+            self.check_replicated(next, self.acknowledged)
+        } else {
+            Ok(())
         }
     }
 

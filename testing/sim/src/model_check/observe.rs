@@ -61,12 +61,13 @@ impl ModelState {
 
     fn instance(&self, index: usize) -> Instance {
         let node = &self.nodes[index];
-        let agent = match self.is_reachable(index, None) {
-            true => Seen::Present(self.agent(index, node)),
-            false => Seen::Unknown(ObservationFailure {
+        let agent = if self.is_reachable(index, None) {
+            Seen::Present(self.agent(index, node))
+        } else {
+            Seen::Unknown(ObservationFailure {
                 milliseconds: LONG_ELAPSED_MS,
                 reason: "no answer".to_owned(),
-            }),
+            })
         };
         Instance {
             pod: Seen::Present(Pod {

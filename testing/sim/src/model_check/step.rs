@@ -39,7 +39,6 @@ pub(super) enum Step {
     PowerOff(usize),
     /// A machine is back.
     PowerOn(usize),
-    /// A link is cut,
     CutLink(u8),
     /// and whole again.
     RestoreLink(u8),
@@ -112,9 +111,10 @@ fn add_server_steps(
         then.nodes[node].acking = None;
         let arrives = state.running_server(at).is_some_and(|b| b.run == run)
             && state.is_reachable(node, Some(at));
-        let state = match arrives {
-            true => then.receive_ack(at, upto, tables).map(|()| then),
-            false => Ok(then),
+        let state = if arrives {
+            then.receive_ack(at, upto, tables).map(|()| then)
+        } else {
+            Ok(then)
         };
         push(next, Step::Ack(node), state);
     }

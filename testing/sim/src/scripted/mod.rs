@@ -233,9 +233,10 @@ impl ModelServers {
         let stopped = self
             .server(name)
             .is_some_and(|server| server.receiver == ReceiverState::No && !server.applier);
-        match stopped {
-            true => self.update_server(name, |server, data, _| server.reset_replica(data)),
-            false => StepResult::Refused,
+        if stopped {
+            self.update_server(name, |server, data, _| server.reset_replica(data))
+        } else {
+            StepResult::Refused
         }
     }
 

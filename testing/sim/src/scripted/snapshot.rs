@@ -22,7 +22,6 @@ pub struct ClusterSnapshot {
 pub enum WriteResult {
     /// Nothing yet.
     Waits,
-    /// OK.
     Ok,
     /// The connection is gone: unknown.
     Lost,
@@ -60,7 +59,6 @@ pub struct RunningSnapshot {
     pub semi_sync: Option<u32>,
     /// Whether commits wait.
     pub waiting: bool,
-    /// Of a replica.
     pub replica: Option<ReplicaSnapshot>,
     /// What is on disk.
     pub disk: DiskSnapshot,

@@ -20,7 +20,6 @@ pub enum Step {
     Write(ServerId),
     /// KILL of the connection of the n-th write, counted from 1.
     KillClient(usize),
-    /// To the process.
     Process(ServerId, ProcessControl),
     /// To a running server, on a connection that was opened before.
     Statement(ServerId, Statement),
@@ -99,9 +98,7 @@ pub enum FileChange {
 /// On or off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Switch {
-    /// On.
     On,
-    /// Off.
     Off,
 }
 
@@ -115,7 +112,6 @@ impl Switch {
 /// A server's response to a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StepResult {
-    /// Done.
     Done,
     /// An error, and nothing changed.
     Refused,

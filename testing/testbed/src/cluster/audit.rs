@@ -133,7 +133,9 @@ impl AuditLog {
         };
         let mut file = File::open(&self.path).map_err(failed)?;
         file.seek(SeekFrom::Start(position)).map_err(failed)?;
-        let (mut reader, mut line, mut events) = (BufReader::new(file), String::new(), Vec::new());
+        let mut reader = BufReader::new(file);
+        let mut line = String::new();
+        let mut events = Vec::new();
         while reader.read_line(&mut line).map_err(failed)? > 0 && line.ends_with('\n') {
             events.push(serde_json::from_str(&line)?);
             line.clear();

@@ -144,7 +144,8 @@ fn issue_kubelet_certificate(
     authority: &CaIssuer,
     node: NodeNumber,
 ) -> Result<(), ClusterError> {
-    let (name, user) = (node.name(), format!("system:node:{}", node.name()));
+    let name = node.name();
+    let user = format!("system:node:{}", node.name());
     let group = Some("system:nodes");
     issue_certificate(
         layout,

@@ -25,9 +25,10 @@ pub(super) enum Version {
 
 impl Version {
     pub(super) fn detect() -> Self {
-        match Path::new(MOUNT_POINT).join("cgroup.controllers").exists() {
-            true => Self::V2,
-            false => Self::V1,
+        if Path::new(MOUNT_POINT).join("cgroup.controllers").exists() {
+            Self::V2
+        } else {
+            Self::V1
         }
     }
 }

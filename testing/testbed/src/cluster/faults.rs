@@ -131,9 +131,10 @@ impl Node {
 
     /// Delays incoming traffic to the node's Pods by 100 ms.
     pub fn add_latency(&self) -> Result<(), ClusterError> {
-        match self.is_running() {
-            true => latency::add(&self.cluster.layout, self.number),
-            false => Err(ClusterError::NodeDown { node: self.name() }),
+        if self.is_running() {
+            latency::add(&self.cluster.layout, self.number)
+        } else {
+            Err(ClusterError::NodeDown { node: self.name() })
         }
     }
 

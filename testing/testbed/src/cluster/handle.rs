@@ -37,7 +37,6 @@ pub struct ApiProxyConfig {
     pub api_server: String,
     /// The API server's certificate.
     pub certificate: PathBuf,
-    /// Its key.
     pub key: PathBuf,
     /// Whom the API server is trusted by.
     pub authority: PathBuf,
@@ -73,7 +72,6 @@ impl Cluster {
             .collect()
     }
 
-    /// The node of this name.
     pub fn node(&self, name: &str) -> Result<Node, ClusterError> {
         let found = self.nodes().into_iter().find(|node| node.name() == name);
         found.ok_or_else(|| ClusterError::UnknownNode {
@@ -95,7 +93,6 @@ impl Cluster {
         })
     }
 
-    /// A kubectl command for this cluster.
     pub fn kubectl_command(&self) -> Command {
         let mut command = Command::new(&self.localkube);
         command.arg("kubectl").env("KUBECONFIG", self.kubeconfig());
@@ -229,9 +226,10 @@ impl Cluster {
 
     /// Starts CoreDNS if it is not running.
     pub fn dns_start(&self) -> Result<(), ClusterError> {
-        match process::is_running(&self.layout, control_plane::DNS_PROCESS) {
-            true => Ok(()),
-            false => control_plane::start_dns(&self.layout, &self.localkube),
+        if process::is_running(&self.layout, control_plane::DNS_PROCESS) {
+            Ok(())
+        } else {
+            control_plane::start_dns(&self.layout, &self.localkube)
         }
     }
 

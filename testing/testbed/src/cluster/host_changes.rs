@@ -66,7 +66,6 @@ pub(super) fn create_mount_points() -> Result<(), ClusterError> {
     Ok(())
 }
 
-/// Restores the saved host state.
 pub(super) fn restore(before: SavedHostState) -> Result<(), ClusterError> {
     let SavedHostState {
         kernel_settings,

@@ -136,14 +136,12 @@ pub(super) fn update_nft_set(
     set: &str,
     element: &str,
 ) -> Result<(), ClusterError> {
-    let (verb, family) = (
-        change.verb(),
-        if namespace == SWITCH {
-            "bridge"
-        } else {
-            "inet"
-        },
-    );
+    let verb = change.verb();
+    let family = if namespace == SWITCH {
+        "bridge"
+    } else {
+        "inet"
+    };
     let mut nft = in_namespace(namespace);
     nft.args(["nft", verb, "element", family, "faults", set])
         .arg(format!("{{ {element} }}"));

@@ -47,7 +47,8 @@ pub(super) fn boot(
     node: NodeNumber,
     localkube: &Path,
 ) -> Result<(), ClusterError> {
-    let (name, folder) = (node.name(), layout.node(node));
+    let name = node.name();
+    let folder = layout.node(node);
     cgroup::create_for_node(&name)?;
     let variable = |name: &str, value: &Path| {
         let mut word = OsString::from(format!("{name}="));
@@ -134,7 +135,8 @@ state = '{folder}/containerd-state'
 /// The kubelet configuration. Heartbeats every 5 s suit the 20 s grace period, and a 5 s Pod sync
 /// speeds up volume expansion. Image GC is off because images cannot be pulled again.
 fn kubelet_config(layout: &Layout, node: NodeNumber, folder: &Path) -> String {
-    let (name, folder) = (node.name(), folder.display());
+    let name = node.name();
+    let folder = folder.display();
     let certificate = |path: std::path::PathBuf| path.display().to_string();
     format!(
         "apiVersion: kubelet.config.k8s.io/v1beta1

@@ -12,7 +12,6 @@ use crate::host::{HostError, command_killed_with_parent, run};
 use super::layout::{CLIENT_ADDRESS, CLIENT_NAMESPACE};
 use super::{Cluster, ClusterError};
 
-/// The /16 network of simulated Pods.
 pub const SIMULATED_POD_NETWORK: Ipv4Addr = Ipv4Addr::new(10, 200, 0, 0);
 
 impl Cluster {

@@ -129,7 +129,6 @@ impl AdminSession<'_> {
         result
     }
 
-    /// Runs a statement.
     pub fn run(&mut self, statement: &str) -> Result<(), HarnessError> {
         let doing = format!("{}: {statement}", self.pod);
         match self.connection.as_mut() {

@@ -20,7 +20,6 @@ use crate::cluster::Cluster;
 /// A Kubernetes cluster with Katazuke on it. Methods that need access to the nodes
 /// exist only for the local cluster.
 pub struct TestHarness<C = Cluster> {
-    /// The cluster.
     pub cluster: C,
     client: Client,
     runtime: tokio::runtime::Runtime,
@@ -55,11 +54,12 @@ impl<C> TestHarness<C> {
             .map_err(|source| HarnessError::Runtime { source })?;
         let mut config = runtime.block_on(config)?;
         config.read_timeout = Some(Duration::from_secs(15));
-        let client = runtime.block_on(async { Client::try_from(config) });
-        let client = client.map_err(|source| HarnessError::Api {
-            operation: "connect to the API server".to_owned(),
-            source: Box::new(source),
-        })?;
+        let client = runtime
+            .block_on(async { Client::try_from(config) })
+            .map_err(|source| HarnessError::Api {
+                operation: "connect to the API server".to_owned(),
+                source: Box::new(source),
+            })?;
         Ok(Self {
             cluster,
             client,
@@ -127,7 +127,6 @@ impl<C> TestHarness<C> {
         Ok(pods)
     }
 
-    /// The Pods of the operators.
     pub fn operator_pods(&self) -> Result<Vec<Pod>, HarnessError> {
         let pods: Api<Pod> = self.api(OPERATOR_NAMESPACE);
         // Whoever runs game days is there as well.

@@ -67,10 +67,8 @@ impl<C: Environment> TestHarness<C> {
         });
         let recent = events.into_iter().rev().take(MAX_EVENTS).map(|event| {
             let about = event.involved_object.name.unwrap_or_default();
-            let (reason, message) = (
-                event.reason.unwrap_or_default(),
-                event.message.unwrap_or_default(),
-            );
+            let reason = event.reason.unwrap_or_default();
+            let message = event.message.unwrap_or_default();
             format!("  event {about} {reason}: {message}")
         });
         let mut lines: Vec<String> = recent.collect();

@@ -14,7 +14,6 @@ use serde_json::json;
 use super::process::{KATAZUKE, MYSQLD, pids_by_pod, send_signal};
 use super::{HarnessError, MysqlClusterName, StatusSnapshot, TestHarness};
 
-/// The operator's Lease.
 const LEASE: &str = "katazuke-operator";
 
 impl<C> TestHarness<C> {
@@ -90,7 +89,8 @@ impl TestHarness {
         let status = older.resource.status.as_ref();
         let record = json!(status.and_then(|status| status.ha.as_ref()));
         let patch = json!([{"op": "replace", "path": "/status/ha", "value": record}]);
-        let (namespace, name) = (name.namespace.as_str(), name.name.as_str());
+        let namespace = name.namespace.as_str();
+        let name = name.name.as_str();
         let patch = format!("--patch={patch}");
         let which = ["--namespace", namespace, "patch", "mysqlcluster", name];
         let how = ["--subresource=status", "--type=json", &patch];

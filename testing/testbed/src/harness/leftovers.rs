@@ -113,7 +113,8 @@ impl TestHarness {
         let list = self.api_request("list volumes", list)?;
         let leftover = |volume: PersistentVolume| {
             let claim = volume.spec?.claim_ref?;
-            let (namespace, claim) = (claim.namespace?, claim.name?);
+            let namespace = claim.namespace?;
+            let claim = claim.name?;
             let is_ours = namespace == name.namespace && is_named_after(&claim, &name.name);
             is_ours.then(|| Leftover {
                 kind: "PersistentVolume".to_owned(),

@@ -14,9 +14,7 @@ const EXPECTED_ERRORS: [(&str, &str); 0] = [];
 /// An unexpected error or panic in a log.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ErrorLine {
-    /// Its log.
     pub log: PathBuf,
-    /// The line.
     pub text: String,
 }
 

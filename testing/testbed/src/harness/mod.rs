@@ -37,14 +37,11 @@ pub use wait::WaitOptions;
 /// The namespace and name of a MySQLCluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MysqlClusterName {
-    /// Its namespace.
     pub namespace: String,
-    /// Its name.
     pub name: String,
 }
 
 impl MysqlClusterName {
-    /// `namespace/name`.
     pub fn new(namespace: &str, name: &str) -> Self {
         Self {
             namespace: namespace.to_owned(),

@@ -10,7 +10,6 @@ use crate::cluster::AuditEvent;
 pub struct OperatorWrite {
     /// `services`.
     pub resource: String,
-    /// Namespace.
     pub namespace: String,
     /// Name; empty where the API server made one up.
     pub name: String,
@@ -40,7 +39,6 @@ impl std::fmt::Display for OperatorWrite {
 /// A delete request by the operator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OperatorDeletion {
-    /// Of what.
     pub what: OperatorWrite,
     /// Which very object it meant; `None` is whatever has the name.
     pub uid: Option<String>,

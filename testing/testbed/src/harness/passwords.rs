@@ -29,8 +29,10 @@ pub struct AgentPasswordWatcher {
 impl AgentPasswordWatcher {
     /// Starts the polling thread.
     pub fn start() -> Self {
-        let (found, stop) = (PasswordsByPod::default(), Arc::new(AtomicBool::new(false)));
-        let (heard, end) = (found.clone(), stop.clone());
+        let found = PasswordsByPod::default();
+        let stop = Arc::new(AtomicBool::new(false));
+        let heard = found.clone();
+        let end = stop.clone();
         let thread = std::thread::spawn(move || poll_init_files(&heard, &end));
         Self {
             found,

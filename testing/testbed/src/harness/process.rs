@@ -24,7 +24,6 @@ pub(super) const KATAZUKE: &str = "katazuke";
 /// The PIDs of a Pod's agent and mysqld at the time of lookup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodProcesses {
-    /// The Pod.
     pub pod: String,
     agent: i32,
     mysqld: Option<i32>,
@@ -37,7 +36,6 @@ pub struct DataVolume {
 }
 
 impl TestHarness {
-    /// The processes of a Pod.
     pub fn processes(&self, namespace: &str, pod: &str) -> Result<PodProcesses, HarnessError> {
         let found: Pod = self.get(namespace, pod)?;
         let node = self.node_of(&found)?;
@@ -132,9 +130,10 @@ impl DataVolume {
         for entry in entries.flatten() {
             let path = entry.path();
             let is_folder = entry.file_type().is_ok_and(|kind| kind.is_dir());
-            let removed = match is_folder {
-                true => std::fs::remove_dir_all(&path),
-                false => std::fs::remove_file(&path),
+            let removed = if is_folder {
+                std::fs::remove_dir_all(&path)
+            } else {
+                std::fs::remove_file(&path)
             };
             removed.map_err(|source| file_error("remove", &path, source))?;
         }
@@ -153,7 +152,8 @@ impl DataVolume {
         let path = self.path();
         let failed = |source| file_error("stat", &path, source);
         let device = self.folder.metadata().map_err(failed)?.dev();
-        let (major, minor) = (nix::sys::stat::major(device), nix::sys::stat::minor(device));
+        let major = nix::sys::stat::major(device);
+        let minor = nix::sys::stat::minor(device);
         Ok(format!("{major}:{minor}"))
     }
 

@@ -9,7 +9,6 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 /// A MySQLCluster as read at one point in time.
 #[derive(Debug, Clone)]
 pub struct StatusSnapshot {
-    /// The resource.
     pub resource: MySQLCluster,
 }
 
@@ -81,7 +80,6 @@ impl StatusSnapshot {
         instances.iter().find(|instance| instance.name == name)
     }
 
-    /// `status.instances[].situation` of an instance.
     pub fn instance_situation(&self, name: &str) -> Option<&str> {
         Some(self.instance_status(name)?.situation.as_str())
     }
@@ -157,11 +155,12 @@ pub fn pod_address(pod: &Pod) -> Option<Ipv4Addr> {
 
 /// Whether a Pod is Ready and not terminating.
 pub fn pod_is_ready(pod: &Pod) -> bool {
-    let conditions = pod
+    let mut conditions = pod
         .status
         .as_ref()
-        .and_then(|status| status.conditions.as_ref());
-    let mut conditions = conditions.into_iter().flatten();
+        .and_then(|status| status.conditions.as_ref())
+        .into_iter()
+        .flatten();
     pod.metadata.deletion_timestamp.is_none()
         && conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
 }

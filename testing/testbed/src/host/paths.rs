@@ -58,8 +58,12 @@ pub(super) fn lock(path: &Path) -> Result<File, HostError> {
         source,
     };
     let mut options = OpenOptions::new();
-    let file = options.create(true).truncate(false).write(true).open(path);
-    let file = file.map_err(failed)?;
+    let file = options
+        .create(true)
+        .truncate(false)
+        .write(true)
+        .open(path)
+        .map_err(failed)?;
     file.lock().map_err(failed)?;
     Ok(file)
 }

@@ -121,7 +121,8 @@ pub(super) fn load_program_as(
     create_folder(&folder)?;
     let stripped = folder.join("katazuke");
     strip(binary, &stripped)?;
-    let (layer, archive) = (folder.join("katazuke.layer"), folder.join("katazuke.tar"));
+    let layer = folder.join("katazuke.layer");
+    let archive = folder.join("katazuke.tar");
     write_program_layer(&stripped, BINARY_PATH, &layer)?;
     write_archive(
         &ImageConfig {

@@ -115,8 +115,11 @@ fn copy_compiled_dependencies(target: &Path) -> Result<(), HostError> {
     let Ok(metadata) = command.current_dir(project_root()).no_deps().exec() else {
         return Ok(());
     };
-    let checkout = metadata.build_directory.as_ref();
-    let checkout = checkout.unwrap_or(&metadata.target_directory).as_std_path();
+    let checkout = metadata
+        .build_directory
+        .as_ref()
+        .unwrap_or(&metadata.target_directory)
+        .as_std_path();
     let is_member = |package: &str| metadata.packages.iter().any(|it| *it.name == *package);
     // Build scripts and procedural macros are compiled into the first directory.
     let output = BuildProfile::Debug.output_folder(Path::new(""));
@@ -155,7 +158,8 @@ fn artifacts(folder: &Path) -> Vec<Artifact> {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let parse = |path: PathBuf| {
         let (name, hash) = path.file_stem()?.to_str()?.rsplit_once('-')?;
-        let (name, hash) = (name.to_owned(), hash.to_owned());
+        let name = name.to_owned();
+        let hash = hash.to_owned();
         Some(Artifact { path, name, hash })
     };
     entries.filter_map(|entry| parse(entry.path())).collect()

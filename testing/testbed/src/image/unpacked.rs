@@ -74,7 +74,8 @@ fn cache_key(mysql: &[PathBuf], programs: &LocalKube) -> Result<String, ImageErr
 }
 
 fn pause_archive(pause: &Path, folder: &Path) -> Result<PathBuf, ImageError> {
-    let (layer, archive) = (folder.join("pause.layer"), folder.join("pause.tar"));
+    let layer = folder.join("pause.layer");
+    let archive = folder.join("pause.tar");
     write_program_layer(pause, "/pause", &layer)?;
     write_archive(
         &ImageConfig {
@@ -89,7 +90,8 @@ fn pause_archive(pause: &Path, folder: &Path) -> Result<PathBuf, ImageError> {
 
 /// Imports the archives with a temporary containerd, whose mounts are hidden from the host.
 fn import(folder: &Path, archives: &[PathBuf]) -> Result<(), ImageError> {
-    let (socket, log) = (folder.join("s"), folder.join("log"));
+    let socket = folder.join("s");
+    let log = folder.join("log");
     let config = folder.join("containerd.toml");
     let text = format!(
         "version = 2\nroot = '{0}/root'\nstate = '{0}/state'\ndisabled_plugins = ['io.containerd.grpc.v1.cri']\n[grpc]\n  address = '{1}'\n[ttrpc]\n  address = '{1}.ttrpc'\n",

@@ -45,7 +45,6 @@ impl Sample {
         self.labels.get(name).map_or("", String::as_str)
     }
 
-    /// Its value.
     pub fn value(&self) -> f64 {
         self.value.1.parse().unwrap_or(f64::NAN)
     }
@@ -166,7 +165,8 @@ impl Prometheus {
     pub fn firing_alerts(&self) -> Result<BTreeSet<String>, PrometheusError> {
         let alerts = self.query("ALERTS{alertstate=\"firing\"}")?;
         let names = alerts.iter().map(|alert| {
-            let (name, namespace) = (alert.label("alertname"), alert.label("namespace"));
+            let name = alert.label("alertname");
+            let namespace = alert.label("namespace");
             match alert.label("cluster") {
                 "" => name.to_owned(),
                 cluster => format!("{name} {namespace}/{cluster}"),

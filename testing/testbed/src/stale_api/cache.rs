@@ -33,7 +33,6 @@ pub struct StalenessReport {
     pub lists: u64,
     /// Single objects read as they are now.
     pub gets: u64,
-    /// Writes.
     pub writes: u64,
 }
 
@@ -118,9 +117,10 @@ impl StaleCache {
             RequestKind::Write => report.writes += 1,
             RequestKind::Cached => {
                 let recorded = past.get(what).cloned();
-                match recorded.is_some() {
-                    true => report.from_the_past += 1,
-                    false => report.unrecorded += 1,
+                if recorded.is_some() {
+                    report.from_the_past += 1;
+                } else {
+                    report.unrecorded += 1;
                 }
                 return recorded.map_or(RoutingDecision::CacheMiss, RoutingDecision::Replay);
             }

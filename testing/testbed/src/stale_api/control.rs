@@ -67,11 +67,12 @@ pub async fn run(arguments: &Arguments) -> Result<(), StaleApiError> {
         api_server: anonymous_client(api_server, authority)?,
     };
     let tls = tls_acceptor(certificate, key)?;
-    let listener = TcpListener::bind(listen).await;
-    let listener = listener.map_err(|source| StaleApiError::Listen {
-        address: *listen,
-        source,
-    })?;
+    let listener = TcpListener::bind(listen)
+        .await
+        .map_err(|source| StaleApiError::Listen {
+            address: *listen,
+            source,
+        })?;
     tokio::spawn(serve(listener, tls, Arc::new(proxy)));
     write_reply(&ControlReply::Done).await?;
     let mut lines = BufReader::new(tokio::io::stdin()).lines();

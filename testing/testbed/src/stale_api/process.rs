@@ -120,11 +120,13 @@ impl StaleApi {
     fn read_reply(&self) -> Result<ControlReply, StaleApiError> {
         let talk = self.control.lock().unwrap_or_else(PoisonError::into_inner);
         let patience = Duration::from_secs(REPLY_TIMEOUT_SECONDS);
-        let line = talk.replies.recv_timeout(patience);
-        let line = line.map_err(|_| StaleApiError::Timeout {
-            seconds: REPLY_TIMEOUT_SECONDS,
-            log: self.log.clone(),
-        })?;
+        let line = talk
+            .replies
+            .recv_timeout(patience)
+            .map_err(|_| StaleApiError::Timeout {
+                seconds: REPLY_TIMEOUT_SECONDS,
+                log: self.log.clone(),
+            })?;
         Ok(serde_json::from_str(&line)?)
     }
 }

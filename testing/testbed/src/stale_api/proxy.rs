@@ -52,12 +52,13 @@ pub(super) fn tls_acceptor(certificate: &Path, key: &Path) -> Result<TlsAcceptor
             why: why.to_string(),
         }
     };
-    let (certificate_text, key_text) = (read(certificate)?, read(key)?);
+    let certificate_text = read(certificate)?;
+    let key_text = read(key)?;
     let chain = CertificateDer::pem_slice_iter(certificate_text.as_bytes())
         .collect::<Result<Vec<_>, _>>()
         .map_err(|error| of(certificate)(&error))?;
-    let private = PrivateKeyDer::from_pem_slice(key_text.as_bytes());
-    let private = private.map_err(|error| of(key)(&error))?;
+    let private =
+        PrivateKeyDer::from_pem_slice(key_text.as_bytes()).map_err(|error| of(key)(&error))?;
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
@@ -154,15 +155,21 @@ impl Proxy {
 
     async fn forward(&self, request: Request<Incoming>) -> Result<Response<Body>, String> {
         let (mut head, body) = request.into_parts();
-        let whole = Limited::new(body, BODY_BYTES_MAX).collect().await;
-        let whole = whole.map_err(|error| error.to_string())?.to_bytes();
+        let whole = Limited::new(body, BODY_BYTES_MAX)
+            .collect()
+            .await
+            .map_err(|error| error.to_string())?
+            .to_bytes();
         for own in [HOST, CONNECTION, TRANSFER_ENCODING, ACCEPT_ENCODING] {
             head.headers.remove(own);
         }
         head.version = http::Version::HTTP_11;
         let request = Request::from_parts(head, Body::from(whole));
-        let answer = self.api_server.send(request).await;
-        let mut answer = answer.map_err(|error| error.to_string())?;
+        let mut answer = self
+            .api_server
+            .send(request)
+            .await
+            .map_err(|error| error.to_string())?;
         remove_hop_by_hop_headers(answer.headers_mut());
         *answer.version_mut() = http::Version::HTTP_11;
         Ok(answer)

@@ -70,8 +70,11 @@ impl FakeUpstream {
             return Response::new(BodyExt::boxed_unsync(StreamBody::new(stream)));
         }
         let number = self.answers.fetch_add(1, Ordering::SeqCst) + 1;
-        let token = request.headers().get("authorization").cloned();
-        let token = token.unwrap_or(HeaderValue::from_static("nobody"));
+        let token = request
+            .headers()
+            .get("authorization")
+            .cloned()
+            .unwrap_or(HeaderValue::from_static("nobody"));
         let method = request.method();
         let text = format!("{number} {method} {}", token.to_str().unwrap());
         Response::new(Full::new(Bytes::from(text)).boxed_unsync())
@@ -80,7 +83,8 @@ impl FakeUpstream {
     async fn serve(self, listener: TcpListener, tls: tokio_rustls::TlsAcceptor) {
         loop {
             let (stream, _) = listener.accept().await.unwrap();
-            let (tls, this) = (tls.clone(), self.clone());
+            let tls = tls.clone();
+            let this = self.clone();
             tokio::spawn(async move {
                 let stream = tls.accept(stream).await.unwrap();
                 let service = service_fn(move |request| {

@@ -11,7 +11,6 @@ pub struct WatchEventSummary {
     pub kind: String,
     /// Empty for what has none.
     pub namespace: String,
-    /// Its name.
     pub name: String,
     /// Which very object.
     pub uid: String,

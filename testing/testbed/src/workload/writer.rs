@@ -28,7 +28,8 @@ pub async fn run(arguments: &RunArguments) -> Result<(), WorkloadError> {
         pause_milliseconds,
         seconds_max,
     } = arguments;
-    let (endpoint, tables) = (target.endpoint(), target.tables());
+    let endpoint = target.endpoint();
+    let tables = target.tables();
     let within = Duration::from_secs(SERVICE_TIMEOUT_SECONDS);
     create_set_table(&endpoint, &tables.set, within).await?;
     let (sender, attempts) = mpsc::unbounded_channel();

@@ -71,9 +71,10 @@ fn run_and_print_table(chosen: &[&'static Scenario], all: bool) -> ExitCode {
             );
         }
     }
-    match good {
-        true => ExitCode::SUCCESS,
-        false => ExitCode::FAILURE,
+    if good {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
     }
 }
 

@@ -52,7 +52,8 @@ impl AppAccounts {
              FROM mysql.user WHERE host='%' AND (user={} OR {IS_APP_ACCOUNT}) ORDER BY user",
             quote::literal(&app.user)
         );
-        let (mut own, mut former) = (AccountState::Missing, Vec::new());
+        let mut own = AccountState::Missing;
+        let mut former = Vec::new();
         for row in session.query(&query).await? {
             let user = column_text(&row, "user");
             if user.as_ref() != Some(&app.user) {
@@ -119,12 +120,13 @@ impl AppAccounts {
             }
         });
         // In a grant, the database name is a pattern unless `partial_revokes` is enabled.
-        let pattern = match self.partial_revokes {
-            true => database,
-            false => database
+        let pattern = if self.partial_revokes {
+            database
+        } else {
+            database
                 .replace('\\', "\\\\")
                 .replace('_', "\\_")
-                .replace('%', "\\%"),
+                .replace('%', "\\%")
         };
         statements.push(format!("GRANT ALL ON {pattern}.* TO {account}"));
         // Last, because a retry would find the mark and change the plugin, which discards the

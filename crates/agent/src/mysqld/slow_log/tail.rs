@@ -118,7 +118,8 @@ impl FileTailer {
     fn punch_hole(&self) -> io::Result<()> {
         let offset = |bytes: u64| i64::try_from(bytes).map_err(io::Error::other);
         let flags = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
-        let (begin, length) = (self.freed, self.read - self.freed);
+        let begin = self.freed;
+        let length = self.read - self.freed;
         fallocate(&self.file, flags, offset(begin)?, offset(length)?)?;
         Ok(())
     }

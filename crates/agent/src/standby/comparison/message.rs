@@ -45,9 +45,10 @@ pub(super) fn details(report: &Report) -> Comparison {
 }
 
 fn result(report: &Report, message: String) -> Comparison {
-    match report.differences.is_empty() {
-        true => Comparison::Equal { message },
-        false => Comparison::Different { message },
+    if report.differences.is_empty() {
+        Comparison::Equal { message }
+    } else {
+        Comparison::Different { message }
     }
 }
 

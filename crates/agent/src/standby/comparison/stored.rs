@@ -28,8 +28,9 @@ impl StoredResult {
     pub(super) fn read(agent_dir: &Path, server_uuid: String) -> Self {
         let path = agent_dir.join("comparison.json");
         let json = fs::read(&path).unwrap_or_default();
-        let stored = serde_json::from_slice::<Self>(&json).ok();
-        let stored = stored.filter(|it| it.server_uuid == server_uuid && it.is_different());
+        let stored = serde_json::from_slice::<Self>(&json)
+            .ok()
+            .filter(|it| it.server_uuid == server_uuid && it.is_different());
         Self {
             path,
             server_uuid,

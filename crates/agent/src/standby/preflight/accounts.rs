@@ -134,8 +134,9 @@ impl Accounts {
         }
         let query = "SELECT from_user, from_host, to_user, to_host FROM mysql.role_edges";
         let edges: Vec<[String; 4]> = source.texts(query).await?;
-        let administrators = accounts.iter();
-        let administrators = administrators.filter(|(_, it)| it.has(Property::Administrator));
+        let administrators = accounts
+            .iter()
+            .filter(|(_, it)| it.has(Property::Administrator));
         let mut roles: Vec<_> = administrators.map(|(key, _)| key.clone()).collect();
         while let Some(role) = roles.pop() {
             for [_, _, grantee @ ..] in edges.iter().filter(|edge| edge.starts_with(&role)) {
@@ -182,19 +183,19 @@ impl Accounts {
             "SourceAccountsUseNativePassword",
             "Accounts use mysql_native_password",
             self.select_unlocked(|it| lacks_plugin(it) && is_native(it)),
-            match is_switchable {
-                true => {
-                    "Their logins would fail with error 1524. Add mysql_native_password: \"ON\" \
+            if is_switchable {
+                "Their logins would fail with error 1524. Add mysql_native_password: \"ON\" \
                      to spec.config."
-                }
-                false => {
-                    "Their logins would fail with error 1524. On the source, run ALTER USER ... \
+            } else {
+                "Their logins would fail with error 1524. On the source, run ALTER USER ... \
                      IDENTIFIED WITH caching_sha2_password BY ..., or lock them."
-                }
             },
         ));
-        let others = self.0.iter().filter(|it| it.has(Property::Unlocked));
-        let others = others.filter(|it| lacks_plugin(it) && !is_native(it));
+        let others = self
+            .0
+            .iter()
+            .filter(|it| it.has(Property::Unlocked))
+            .filter(|it| lacks_plugin(it) && !is_native(it));
         report.warnings.extend(Finding::naming(
             "SourceAccountsLackPlugin",
             "Accounts use an authentication plugin that this cluster lacks",
@@ -272,8 +273,13 @@ impl Accounts {
             None => facts.version().0 == 8 && !PRIVILEGES.split(' ').any(|it| it == *privilege),
         };
         let losses = self.0.iter().filter_map(|account| {
-            let lost = account.privileges.iter().filter(is_missing);
-            let lost = lost.map(String::as_str).collect::<Vec<_>>().join(" ");
+            let lost = account
+                .privileges
+                .iter()
+                .filter(is_missing)
+                .map(String::as_str)
+                .collect::<Vec<_>>()
+                .join(" ");
             (!lost.is_empty()).then(|| format!("{} ({lost})", account.name()))
         });
         report.warnings.extend(Finding::naming(

@@ -138,9 +138,10 @@ fn check(options: &PreflightOptions) -> Result<Report, Box<dyn std::error::Error
 }
 
 fn read(path: &Path) -> Result<String, String> {
-    let text = match path == Path::new("-") {
-        true => io::read_to_string(io::stdin()),
-        false => fs::read_to_string(path),
+    let text = if path == Path::new("-") {
+        io::read_to_string(io::stdin())
+    } else {
+        fs::read_to_string(path)
     };
     text.map_err(|error| format!("failed to read {}: {error}", path.display()))
 }
@@ -224,9 +225,10 @@ fn format_text(report: &Report) -> Result<String, std::fmt::Error> {
         Some(SeedMethod::Clone) => "a clone",
         Some(SeedMethod::Logical) | None => "a logical copy",
     };
-    match report.obstacles.is_empty() {
-        true => write!(text, "The source is ready for {method}.")?,
-        false => write!(text, "The source is not ready for {method}.")?,
+    if report.obstacles.is_empty() {
+        write!(text, "The source is ready for {method}.")?;
+    } else {
+        write!(text, "The source is not ready for {method}.")?;
     }
     if let Some(bytes) = report.table_bytes {
         write!(text, " Its tables need {} MiB.", bytes.div_ceil(1 << 20))?;

@@ -125,9 +125,11 @@ pub(super) struct Missing {
 
 /// Examines the result of `SHOW CREATE TABLE`, in which all names are quoted.
 pub(super) fn table_defects(definition: &str, missing: &Missing) -> BTreeSet<Defect> {
-    let tokens = dump::tokenize(definition.as_bytes(), "");
-    let tokens = tokens.into_iter().map(str::from_utf8);
-    let tokens: Vec<&str> = tokens.map(Result::unwrap_or_default).collect();
+    let tokens: Vec<&str> = dump::tokenize(definition.as_bytes(), "")
+        .into_iter()
+        .map(str::from_utf8)
+        .map(Result::unwrap_or_default)
+        .collect();
     let is_in = |names: &[String], name: &str| names.iter().any(|it| it == name.trim_matches('`'));
     let defects = (0..tokens.len()).filter_map(|index| match tokens[index..] {
         ["ENCRYPTION", "=", "'Y'" | "'y'" | "'KEYRING'", ..] => Some(Defect::Encryption),
@@ -193,8 +195,10 @@ pub(super) async fn check(
     (theirs, ours): (&Extensions, &Extensions),
     report: &mut Report,
 ) -> Result<(), SqlError> {
-    let plugins = theirs.plugins.iter();
-    let plugins = plugins.filter(|(name, file)| !file.is_empty() && !ours.has_plugin(name, theirs));
+    let plugins = theirs
+        .plugins
+        .iter()
+        .filter(|(name, file)| !file.is_empty() && !ours.has_plugin(name, theirs));
     let missing = Missing {
         plugins: plugins.map(|(name, _)| name.clone()).collect(),
         reference_systems: match report.method {

@@ -79,8 +79,9 @@ impl Retention {
         }
         let number = |name| facts.variable(name).parse().ok().filter(|it| *it > 0);
         let days = number("expire_logs_days").map(|days: u64| days * 24 * 3600);
-        let seconds = number("binlog_expire_logs_seconds").or(days);
-        let seconds = seconds.filter(|_| facts.variable("binlog_expire_logs_auto_purge") != "OFF");
+        let seconds = number("binlog_expire_logs_seconds")
+            .or(days)
+            .filter(|_| facts.variable("binlog_expire_logs_auto_purge") != "OFF");
         Ok(seconds.map_or(Self::Unlimited, Self::Seconds))
     }
 
@@ -140,8 +141,9 @@ pub(super) fn check(facts: &SourceFacts, standby: &Standby, report: &mut Report)
         report.obstacles.push(finding);
     }
     let compared = COMPARED.into_iter();
-    let differing = compared.filter(|(name, default)| differs(facts, standby, name, default));
-    let differing = differing.map(|(name, _)| format!("{name}: \"{}\"", facts.variable(name)));
+    let differing = compared
+        .filter(|(name, default)| differs(facts, standby, name, default))
+        .map(|(name, _)| format!("{name}: \"{}\"", facts.variable(name)));
     report.warnings.extend(Finding::naming(
         "SourceSettingsDiffer",
         "These settings of the source differ from this cluster's",
@@ -182,9 +184,11 @@ fn differs(facts: &SourceFacts, standby: &Standby, name: &str, default: &str) ->
 fn time_zone_difference(facts: &SourceFacts, standby: &Standby) -> Option<String> {
     let is_utc = |zone: &str| ["UTC", "Etc/UTC", "GMT", "+00:00", "+0:00"].contains(&zone);
     let system = standby.variable("system_time_zone").unwrap_or("UTC");
-    let ours = standby.variable("time_zone");
-    let ours = ours.or_else(|| standby.file.get("default_time_zone"));
-    let ours = ours.filter(|it| *it != "SYSTEM").unwrap_or(system);
+    let ours = standby
+        .variable("time_zone")
+        .or_else(|| standby.file.get("default_time_zone"))
+        .filter(|it| *it != "SYSTEM")
+        .unwrap_or(system);
     let (theirs, is_equal) = match facts.variable("time_zone") {
         // An abbreviation such as CET cannot be compared with a name or an offset.
         "SYSTEM" => {
@@ -200,8 +204,10 @@ fn time_zone_difference(facts: &SourceFacts, standby: &Standby) -> Option<String
 }
 
 pub(super) fn check_extensions(theirs: &Extensions, ours: &Extensions, report: &mut Report) {
-    let libraries = theirs.libraries.difference(&ours.libraries);
-    let libraries = libraries.filter(|it| !IGNORED_LIBRARIES.iter().any(|x| it.starts_with(x)));
+    let libraries = theirs
+        .libraries
+        .difference(&ours.libraries)
+        .filter(|it| !IGNORED_LIBRARIES.iter().any(|x| it.starts_with(x)));
     let functions = theirs.functions.difference(&ours.functions);
     let names = libraries.map(|name| format!("{name}.so"));
     report.warnings.extend(Finding::naming(

@@ -101,8 +101,12 @@ impl Extensions {
              FROM information_schema.plugins WHERE plugin_status='ACTIVE'";
         let installed = "SELECT TRIM(TRAILING '.so' FROM dl) FROM mysql.plugin";
         let components = "SELECT SUBSTRING_INDEX(component_urn, '/', -1) FROM mysql.component";
-        let plugins = server.texts(plugins).await?;
-        let plugins: BTreeMap<String, String> = plugins.into_iter().map(Into::into).collect();
+        let plugins: BTreeMap<String, String> = server
+            .texts(plugins)
+            .await?
+            .into_iter()
+            .map(Into::into)
+            .collect();
         let installed = server.names(installed).await?;
         let components = server.names(components).await?;
         let libraries = plugins.values().filter(|it| !it.is_empty());

@@ -92,8 +92,9 @@ impl Failures {
 
 /// Omits connection IDs, times, UUIDs and other words with digits.
 fn signature(error: &str) -> String {
-    let words = error.split_whitespace();
-    let words = words.filter(|word| !word.contains(|it: char| it.is_ascii_digit()));
+    let words = error
+        .split_whitespace()
+        .filter(|word| !word.contains(|it: char| it.is_ascii_digit()));
     words.collect::<Vec<_>>().join(" ")
 }
 

@@ -16,7 +16,8 @@ fn rollback_metadata(kept: &GtidSet) -> RollbackMetadata<'_> {
 #[test]
 fn archiving_is_idempotent_and_never_overwrites() {
     let volume = tempfile::tempdir().unwrap();
-    let (datadir, archive) = (volume.path().join("data"), volume.path().join("archive"));
+    let datadir = volume.path().join("data");
+    let archive = volume.path().join("archive");
     fs::create_dir_all(&datadir).unwrap();
     let log = datadir.join("relay.000001");
     let write = |content: &str| {

@@ -11,7 +11,8 @@ pub(crate) fn read_last_gtid_event(
     mut file: impl Read + Seek,
     origins: &[Uuid],
 ) -> Result<Option<Vec<u8>>, BinlogError> {
-    let (mut format, mut last) = (None, None);
+    let mut format = None;
+    let mut last = None;
     BinlogScan::default().resume_with_callback(&mut file, |event, gtid| {
         if event.kind == kind::FORMAT_DESCRIPTION {
             format = Some((event.kind, event.at, event.size));

@@ -25,7 +25,6 @@ pub(crate) struct TruncationRange {
 pub(crate) enum TruncationRangeError {
     #[error(transparent)]
     Binlog(#[from] BinlogError),
-    /// Crash recovery, a rotation or a shutdown has closed the file.
     #[error("the in-use flag is not set, so its transactions are already committed")]
     NotInUse,
     #[error("the file ends with a Stop or Rotate event")]

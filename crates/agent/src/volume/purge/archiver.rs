@@ -1,18 +1,15 @@
 //! Asks the cluster's archiver which transactions it has stored. The answer can only bring a purge
 //! forward within the limits that durability sets, so the request needs no authentication.
 
-use std::{error::Error, io, path::Path, time::Duration};
+use std::{io, path::Path, time::Duration};
 
+use dial::http1::{self, RequestError};
 use gtid::GtidSet;
-use http_body_util::{BodyExt, Empty, Limited};
-use hyper::{Request, body::Bytes, client::conn::http1, header::HOST};
-use hyper_util::rt::TokioIo;
 use tokio::{net::TcpStream, time::timeout};
 use wire::backup::{ARCHIVER_FILE, ArchiverStatus, PATH_STATUS};
 
 /// Short, because the volume is filling up meanwhile.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(250);
-const RESPONSE_BYTES_MAX: usize = 2 << 20;
 
 /// Returns `None` if the cluster has no archiver, and an empty set if its progress is unknown.
 pub(super) async fn query_archived(config_dir: &Path) -> Option<GtidSet> {
@@ -21,7 +18,7 @@ pub(super) async fn query_archived(config_dir: &Path) -> Option<GtidSet> {
         other => other.unwrap_or_default(),
     };
     let response = timeout(REQUEST_TIMEOUT, request_status(address.trim())).await;
-    match response.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+    match response.unwrap_or_else(|elapsed| Err(io::Error::from(elapsed).into())) {
         Ok(status) => Some(status.archived.unwrap_or_default()),
         Err(error) => {
             tracing::debug!(%error, address, "archiver request failed");
@@ -30,16 +27,9 @@ pub(super) async fn query_archived(config_dir: &Path) -> Option<GtidSet> {
     }
 }
 
-async fn request_status(address: &str) -> Result<ArchiverStatus, Box<dyn Error + Send + Sync>> {
+async fn request_status(address: &str) -> Result<ArchiverStatus, RequestError> {
     let stream = TcpStream::connect(address).await?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    let request = Request::get(PATH_STATUS).header(HOST, address);
-    let request = request.body(Empty::<Bytes>::new())?;
-    // The connection ends when `sender` is dropped.
-    tokio::spawn(connection);
-    let body = sender.send_request(request).await?.into_body();
-    let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await?;
-    Ok(serde_json::from_slice(&body.to_bytes())?)
+    http1::json(http1::get(stream, address, PATH_STATUS).await?)
 }
 
 #[cfg(test)]

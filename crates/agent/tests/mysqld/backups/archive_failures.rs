@@ -122,7 +122,8 @@ async fn writes_lost_in_a_forced_failover_remain_restorable() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failing_store_delays_archiving_and_a_reused_gtid_stops_it() {
     let (cluster, backups, archiver) = start_archiving(1).await;
-    let (log, moved) = (backups.objects().join("log"), backups.path("moved"));
+    let log = backups.objects().join("log");
+    let moved = backups.path("moved");
     fs::rename(&log, &moved).unwrap();
     fs::write(&log, "not a directory").unwrap();
     insert(&cluster, 0, 1).await;
@@ -184,7 +185,8 @@ async fn a_standby_is_complete_only_as_far_as_it_has_heard_from_its_source() {
     let before = source.query_server(0).await.executed;
     run_as_admin(&source, 0, "CREATE TABLE shop.unseen (id INT PRIMARY KEY)").await;
     let unseen = source.query_server(0).await.executed.subtract(&before);
-    let (target, now) = (time_now(), jiff::Timestamp::now().as_second());
+    let target = time_now();
+    let now = jiff::Timestamp::now().as_second();
     let old = "SET original_commit_timestamp=1700000000000000; INSERT INTO shop.w VALUES (1)";
     run_as_admin(&standby, 0, old).await;
     archiver.wait_for_round().await;

@@ -140,7 +140,8 @@ async fn only_a_verified_backup_expires_older_ones() {
 async fn a_full_scratch_volume_fails_the_backup_with_its_cause() {
     let (cluster, backups, _archiver) = start_archiving(1).await;
     // Only the clone recipient sees this small file system.
-    let (wrapper, copy) = (backups.path("mysqld"), backups.path("backup/copy"));
+    let wrapper = backups.path("mysqld");
+    let copy = backups.path("backup/copy");
     fs::rename(&wrapper, backups.path("real")).unwrap();
     fs::copy(backups.path("real"), &wrapper).unwrap();
     let script = format!(
@@ -166,8 +167,10 @@ async fn a_reused_backup_name_or_cluster_name_is_refused_with_the_choices() {
     insert(&cluster, 0, 1).await;
     let arguments = ["--name=same", "--verify-every-seconds=3600"];
     let progress = Progress::default();
-    let second = backups.try_create(&cluster, &[0], &arguments, &progress);
-    let second = second.await.unwrap();
+    let second = backups
+        .try_create(&cluster, &[0], &arguments, &progress)
+        .await
+        .unwrap();
     archiver.stop().await;
     let refusal = backups.failed_restore(&["--backup=same"]).await;
     assert_contains(&refusal, &["TargetUnreachable", &first.id, &second.id]);

@@ -118,7 +118,8 @@ fn archived(backups: &Backups) -> GtidSet {
 
 /// Each write is one transaction, and the archive has no gaps.
 async fn assert_all_archived(writers: Writers, backups: &Backups) {
-    let (written, archived) = (writers.finish().await.len(), archived(backups).count());
+    let written = writers.finish().await.len();
+    let archived = archived(backups).count();
     // `start_writers` also logs a CREATE TABLE IF NOT EXISTS.
     assert!(archived > written as u128, "{archived} of {written}");
 }

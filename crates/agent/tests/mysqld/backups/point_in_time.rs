@@ -82,7 +82,9 @@ async fn fail_over(
     archiver: &Archiver,
     term: usize,
 ) -> gtid::GtidSet {
-    let (old, new, epoch) = (term % 2, (term + 1) % 2, cluster.record_version().epoch);
+    let old = term % 2;
+    let new = (term + 1) % 2;
+    let epoch = cluster.record_version().epoch;
     let mut client = cluster.instances[old].admin_client().await.unwrap();
     cluster.increment_epoch();
     cluster.execute(new, Command::Fence).await;
@@ -142,7 +144,8 @@ async fn random_points_across_three_failovers_hold_exactly_the_expected_rows() {
         run_as_admin(&cluster, 0, &schema).await;
     }
     let first = backups.create(&cluster, &[0], &["--name=first"]).await;
-    let (mut acknowledged, mut rolled_back) = (BTreeSet::new(), gtid::GtidSet::default());
+    let mut acknowledged = BTreeSet::new();
+    let mut rolled_back = gtid::GtidSet::default();
     for term in 0..TERMS {
         let writers = start_writers(&cluster, term % 2, term).await;
         wait_for_writes(&writers, 200).await;

@@ -43,7 +43,8 @@ async fn start(store: &ObjectStore, megabytes: usize) -> Setup {
     set_filler(&cluster, megabytes).await;
     run_as_admin(&cluster, 0, "CREATE TABLE shop.w (id BIGINT PRIMARY KEY)").await;
     insert(&cluster, 0, 1).await;
-    let (mut backups, gateway) = (Backups::new().await, Gateway::start(store).await);
+    let mut backups = Backups::new().await;
+    let gateway = Gateway::start(store).await;
     backups.store = store.arguments();
     backups.route_to(&cluster, 0);
     let archiver = backups.start_archiver(&cluster);
@@ -90,7 +91,8 @@ fn assert_each_piece_once(gateway: &Gateway, method: &str) {
 async fn an_upload_and_a_download_continue_after_an_outage_of_a_minute() {
     let mut store = ObjectStore::seaweedfs().await;
     let setup = start(&store, 40).await;
-    let (backups, gateway) = (&setup.backups, &setup.gateway);
+    let backups = &setup.backups;
+    let gateway = &setup.gateway;
     tokio::join!(
         interrupt_at_fifth_piece(&mut store, gateway, Method::PUT),
         backups.create(&setup.cluster, &[0], &["--name=first"]),
@@ -141,7 +143,8 @@ async fn lost_responses_conflicts_and_broken_bodies_are_retried() {
 async fn a_job_waits_for_rotated_keys_but_not_for_a_missing_permission() {
     let store = ObjectStore::seaweedfs().await;
     let setup = start(&store, 0).await;
-    let (backups, progress) = (&setup.backups, Progress::default());
+    let backups = &setup.backups;
+    let progress = Progress::default();
     setup.gateway.set_rule(|request| match request.method {
         Method::GET => Reply::Forward,
         _ => Reply::Refuse(403, "AccessDenied"),
@@ -151,7 +154,8 @@ async fn a_job_waits_for_rotated_keys_but_not_for_a_missing_permission() {
     assert_eq!(denied.unwrap_err().to_problem().reason, "StoreAccessDenied");
 
     // The first piece revokes the old key. The Secret follows a few refusals later.
-    let (secret, mut refusals) = (store.secret_dir(), 0);
+    let secret = store.secret_dir();
+    let mut refusals = 0;
     setup.gateway.set_rule(move |request| {
         let signature = request.headers["authorization"].to_str().unwrap();
         if !signature.contains("test-id") || refusals == 0 && !is(request, &Method::PUT, "/data/") {
@@ -174,21 +178,23 @@ async fn checksums_are_sent_unless_refused_and_conditional_writes_are_required()
     for (is_required, code) in [(true, "InvalidRequest"), (false, "InvalidArgument")] {
         setup.gateway.set_rule(move |request| {
             let has_checksum = request.headers.contains_key("x-amz-checksum-sha256");
-            match request.method == Method::PUT && has_checksum != is_required {
-                true => Reply::Refuse(400, code),
-                false => Reply::Forward,
+            if request.method == Method::PUT && has_checksum != is_required {
+                Reply::Refuse(400, code)
+            } else {
+                Reply::Forward
             }
         });
         let archiver = setup.backups.start_archiver(&setup.cluster);
         archiver.wait_for_round().await;
         archiver.stop().await;
     }
-    setup.gateway.set_rule(
-        |request| match request.headers.contains_key("if-none-match") {
-            true => Reply::Refuse(501, "NotImplemented"),
-            false => Reply::Forward,
-        },
-    );
+    setup.gateway.set_rule(|request| {
+        if request.headers.contains_key("if-none-match") {
+            Reply::Refuse(501, "NotImplemented")
+        } else {
+            Reply::Forward
+        }
+    });
     let archiver = setup.backups.start_archiver(&setup.cluster);
     archiver.wait_for_failure("StoreUnsupported").await;
 }
@@ -198,7 +204,8 @@ async fn retention_lists_only_expired_pieces_and_reports_a_versioned_bucket() {
     let store = ObjectStore::seaweedfs().await;
     store.enable_versioning();
     let setup = start(&store, 0).await;
-    let (backups, cluster) = (&setup.backups, &setup.cluster);
+    let backups = &setup.backups;
+    let cluster = &setup.cluster;
     let first = backups.create(cluster, &[0], &["--name=first"]).await;
     assert_eq!(first.retention_problem, None);
     let arguments = ["--name=second", EXPIRE_ALL];

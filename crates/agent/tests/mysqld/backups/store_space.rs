@@ -52,7 +52,8 @@ impl Drop for Volume {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_store_recovers_after_keep_for_is_lowered() {
-    let (cluster, mut backups) = (Cluster::start_writable(1).await, Backups::new().await);
+    let cluster = Cluster::start_writable(1).await;
+    let mut backups = Backups::new().await;
     run_as_admin(&cluster, 0, "CREATE TABLE shop.w (id BIGINT PRIMARY KEY)").await;
     let volume = Volume::mount(&backups);
     backups.store = vec![format!("--store-url=file://{}", volume.path.display())];

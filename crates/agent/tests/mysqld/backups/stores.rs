@@ -89,10 +89,8 @@ async fn serve_overwriting_store(
         });
     while let Ok((stream, _)) = listener.accept().await {
         if let Ok(stream) = acceptor.accept(stream).await {
-            let (builder, service) = (
-                http1::Builder::new(),
-                TowerToHyperService::new(router.clone()),
-            );
+            let builder = http1::Builder::new();
+            let service = TowerToHyperService::new(router.clone());
             tokio::spawn(builder.serve_connection(TokioIo::new(stream), service));
         }
     }
@@ -100,7 +98,8 @@ async fn serve_overwriting_store(
 
 async fn start_overwriting_store() -> (Backups, Cluster, watch::Receiver<Option<String>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (mut backups, cluster) = (Backups::new().await, Cluster::start_empty(0).await);
+    let mut backups = Backups::new().await;
+    let cluster = Cluster::start_empty(0).await;
     backups.store = vec![
         "--store-url=s3://backups".to_owned(),
         format!(
@@ -140,7 +139,8 @@ async fn a_private_ca_and_a_kms_key_are_used_and_a_store_that_overwrites_is_refu
 /// Tunnels CONNECT requests, and counts them.
 async fn serve_proxy(listener: TcpListener, tunnels: watch::Sender<usize>) {
     while let Ok((client, _)) = listener.accept().await {
-        let (mut client, mut request) = (BufReader::new(client), String::new());
+        let mut client = BufReader::new(client);
+        let mut request = String::new();
         while !request.ends_with("\r\n\r\n") {
             assert_ne!(client.read_line(&mut request).await.unwrap(), 0);
         }

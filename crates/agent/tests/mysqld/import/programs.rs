@@ -50,10 +50,8 @@ impl Source {
     pub(super) async fn start() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let mysqld = || {
-            let (root, path) = (
-                std::env::var("KATAZUKE_MYSQL_ROOT").unwrap(),
-                directory.path().display(),
-            );
+            let root = std::env::var("KATAZUKE_MYSQL_ROOT").unwrap();
+            let path = directory.path().display();
             let mut command = Command::new("sh");
             command
                 .arg(write_wrapper(directory.path(), "sbin/mysqld"))

@@ -45,9 +45,10 @@ async fn compare(standby: &Cluster) -> String {
     let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_katazuke-agent"));
     command.args(["compare", "--json", "--run-dir"]);
     command.arg(standby.instances[0].path("run"));
-    let output = tokio::time::timeout(8 * crate::tier::WAIT_TIMEOUT, command.output()).await;
-    let output = output.unwrap_or_else(|_| panic!("{}", standby.instances[0].log_tail()));
-    let output = output.unwrap();
+    let output = tokio::time::timeout(8 * crate::tier::WAIT_TIMEOUT, command.output())
+        .await
+        .unwrap_or_else(|_| panic!("{}", standby.instances[0].log_tail()))
+        .unwrap();
     let result = serde_json::from_slice(&output.stdout);
     let (code, message) = match result.unwrap_or_else(|_| panic!("{output:?}")) {
         Comparison::Equal { message } => (0, message),
@@ -221,7 +222,8 @@ async fn writes_and_ddl_raise_no_false_alarm_and_hide_no_difference() {
          CREATE TABLE altered LIKE digits; INSERT INTO altered SELECT n FROM digits";
     source.run(&format!("{DIGITS}; {tables}")).await;
     let standby = start_standby(&source, SeedMethod::Clone).await;
-    let (is_done, rounds) = (AtomicBool::new(false), AtomicU64::new(0));
+    let is_done = AtomicBool::new(false);
+    let rounds = AtomicU64::new(0);
     let write = async |mut root: Conn, statements: &str| {
         while !is_done.load(Ordering::Relaxed) {
             for statement in statements.split(';') {

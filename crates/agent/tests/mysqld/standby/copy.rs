@@ -261,8 +261,9 @@ async fn the_copy_gives_way_to_ddl_that_waits_for_it() {
 /// Installs applications and runs generated SQL before the copy, runs more after it, and inserts
 /// rows throughout.
 async fn assert_copy_is_exact(release: Release, seed: SeedMethod, profile: Profile) {
-    let settings = profile.config().iter();
-    let settings: Vec<_> = settings
+    let settings: Vec<_> = profile
+        .config()
+        .iter()
         .map(|(name, it)| format!("--{name}={it}"))
         .collect();
     let mut options = vec!["--plugin-load-add=mysql_clone.so"];

@@ -53,7 +53,8 @@ async fn wait_for_refusal(standby: &Cluster, condition: impl Fn(&SourceLink) -> 
 async fn start_replica(primary: &Source) -> Source {
     let mut replica = Source::initialize(Release::Default, &[]);
     replica.resume().await;
-    let (port, password) = (primary.port, wire::quote::literal(COPIER_PASSWORD));
+    let port = primary.port;
+    let password = wire::quote::literal(COPIER_PASSWORD);
     let follow = format!(
         "CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1', SOURCE_PORT={port}, SOURCE_SSL=1, \
          SOURCE_USER='copier', SOURCE_PASSWORD={password}, SOURCE_AUTO_POSITION=1; START REPLICA"
@@ -123,7 +124,8 @@ async fn a_replica_or_group_member_is_never_caught_up_with_but_its_primary_is() 
     wait_for_refusal(&standby, is_channel(false)).await;
 
     standby.configure_source(&primary.config(SEED));
-    let (group, port) = (uuid::Uuid::new_v4(), free_port());
+    let group = uuid::Uuid::new_v4();
+    let port = free_port();
     let form_group = format!(
         "INSTALL PLUGIN group_replication SONAME 'group_replication.so'; \
          SET GLOBAL group_replication_group_name='{group}', group_replication_bootstrap_group=ON, \

@@ -20,8 +20,12 @@ impl Cluster {
         stamp: RecordRevision,
         act: Command,
     ) -> CommandResponse {
-        let others = self.instances.iter().map(|instance| instance.ordinal);
-        let others: Vec<usize> = others.filter(|other| *other != ordinal).collect();
+        let others: Vec<usize> = self
+            .instances
+            .iter()
+            .map(|instance| instance.ordinal)
+            .filter(|other| *other != ordinal)
+            .collect();
         self.send_request(ordinal, &others, (uuid, stamp), act)
             .await
     }

@@ -162,8 +162,11 @@ impl Instance {
     /// Starts the agent, in a process group of its own.
     pub fn start(&mut self) {
         let path = self.path("log");
-        let log = fs::OpenOptions::new().create(true).append(true).open(path);
-        let log = log.unwrap();
+        let log = fs::OpenOptions::new()
+            .create(true)
+            .append(true)
+            .open(path)
+            .unwrap();
         let katazuke = self.katazuke_binary.as_deref();
         let program = katazuke.unwrap_or(env!("CARGO_BIN_EXE_katazuke-agent"));
         let user = self.uid.map_or(User::Root, |_| User::Other);

@@ -35,7 +35,8 @@ impl Cluster {
     /// Replaces the mounted connection settings.
     pub fn configure_source(&self, config: &SourceConfig) {
         for instance in &self.instances {
-            let (new, tls) = (instance.path("new.json"), instance.path("tls"));
+            let new = instance.path("new.json");
+            let tls = instance.path("tls");
             fs::write(&new, serde_json::to_vec(config).unwrap()).unwrap();
             fs::rename(new, tls.join(SOURCE_CONFIG_FILE)).unwrap();
         }

@@ -118,7 +118,8 @@ impl ObjectStore {
     }
 
     pub async fn azurite() -> Self {
-        let (directory, port) = (tempfile::tempdir().unwrap(), free_port());
+        let directory = tempfile::tempdir().unwrap();
+        let port = free_port();
         let keys = [
             ("AZURE_STORAGE_ACCOUNT_NAME", "test"),
             ("AZURE_STORAGE_ACCOUNT_KEY", AZURE_KEY),

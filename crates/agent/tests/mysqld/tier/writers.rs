@@ -30,12 +30,10 @@ impl Writers {
         let tasks = clients
             .into_iter()
             .map(|mut client| {
-                let (stop, acknowledged, errors, next) = (
-                    Arc::clone(&stop),
-                    Arc::clone(&acknowledged),
-                    Arc::clone(&errors),
-                    Arc::clone(&next),
-                );
+                let stop = Arc::clone(&stop);
+                let acknowledged = Arc::clone(&acknowledged);
+                let errors = Arc::clone(&errors);
+                let next = Arc::clone(&next);
                 tokio::spawn(async move {
                     while !stop.load(Ordering::SeqCst) {
                         let id = next.fetch_add(1, Ordering::SeqCst);

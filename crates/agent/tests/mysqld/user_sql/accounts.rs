@@ -241,7 +241,8 @@ async fn restores_passwords_under_account_policies() {
 #[tokio::test(flavor = "multi_thread")]
 async fn repair_waits_for_ddl_that_the_applier_has_just_begun() {
     let cluster = Cluster::start_writable(2).await;
-    let (mut primary, mut reader) = (admin(&cluster, 0).await, admin(&cluster, 1).await);
+    let mut primary = admin(&cluster, 0).await;
+    let mut reader = admin(&cluster, 1).await;
     run(&mut primary, "CREATE TABLE shop.t (id INT PRIMARY KEY)").await;
     wait_for_replica(&cluster, 1, 0).await;
     let pid = cluster.instances[1].mysqld_pid();

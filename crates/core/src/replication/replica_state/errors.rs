@@ -47,8 +47,9 @@ const IMAGE_PULL_REASONS: [&str; 4] = [
 pub(crate) fn pod_problem(pod: &Pod) -> Option<PodFailure> {
     let problem = pod.problem.as_ref()?;
     let reason = pod.problem_reason.as_deref().unwrap_or_default();
-    Some(match IMAGE_PULL_REASONS.contains(&reason) {
-        true => PodFailure::ImagePull(problem.clone()),
-        false => PodFailure::Other(problem.clone()),
+    Some(if IMAGE_PULL_REASONS.contains(&reason) {
+        PodFailure::ImagePull(problem.clone())
+    } else {
+        PodFailure::Other(problem.clone())
     })
 }

@@ -57,10 +57,11 @@ fn strict_former_primary(
             .instances
             .keys()
             .filter_map(|ordinal| observed.agent(*ordinal));
-        return Err(match agents.any(|agent| agent.uuid() == Some(uuid)) {
-            true => RollbackBlocker::NotFromFormerPrimary(uuid),
+        return Err(if agents.any(|agent| agent.uuid() == Some(uuid)) {
+            RollbackBlocker::NotFromFormerPrimary(uuid)
+        } else {
             // They may come from an external source, which a new primary does not inherit.
-            false => RollbackBlocker::FromExternalServer(uuid),
+            RollbackBlocker::FromExternalServer(uuid)
         });
     };
     if !former.strict {
@@ -121,8 +122,9 @@ fn check_no_clean_shutdown(data: &DataDirState, errant: &GtidSet) -> Result<(), 
             .skip(first)
             .any(|file| file.stopped)
     });
-    match stopped {
-        true => Err(RollbackBlocker::CleanShutdown),
-        false => Ok(()),
+    if stopped {
+        Err(RollbackBlocker::CleanShutdown)
+    } else {
+        Ok(())
     }
 }

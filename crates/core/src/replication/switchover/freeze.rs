@@ -76,7 +76,8 @@ pub(crate) fn is_catching_up(candidate: &Server, primary: &Server) -> bool {
 /// not frozen or the switchover can complete.
 pub(crate) fn switchover_wait_reason(observed: &Observed) -> Option<SwitchoverReason> {
     let transition = demoting_transition(observed).filter(|_| is_primary_frozen(observed))?;
-    let (to, server) = (transition.to?, observed.primary_server()?);
+    let to = transition.to?;
+    let server = observed.primary_server()?;
     if let Err(blocker) = check_failover_possible(observed) {
         return Some(SwitchoverReason::Unsafe(blocker));
     }
@@ -84,8 +85,11 @@ pub(crate) fn switchover_wait_reason(observed: &Observed) -> Option<SwitchoverRe
         return Some(SwitchoverReason::TargetUnreachable(to));
     };
     let wait = if candidate.executed.contains(&server.executed) {
-        let missing = Fenced::proven_by(observed, transition.since).err()?.missing;
-        let missing = missing.into_iter().map(|(ordinal, _)| ordinal);
+        let missing = Fenced::proven_by(observed, transition.since)
+            .err()?
+            .missing
+            .into_iter()
+            .map(|(ordinal, _)| ordinal);
         SwitchoverWait::ReceiversToStop(missing.collect())
     } else if is_catching_up(candidate, server) {
         let replication = candidate.replication.as_ref();

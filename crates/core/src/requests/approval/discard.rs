@@ -141,7 +141,8 @@ pub(super) fn blocked_reason(
     }
     let present = seen.pvc.present()?;
     if present.uid != *pvc_uid {
-        let (actual, approved) = (present.uid.clone(), pvc_uid.clone());
+        let actual = present.uid.clone();
+        let approved = pvc_uid.clone();
         return Some((instance, TargetBlocker::PvcMismatch { actual, approved }));
     }
     if let Some(extra) =

@@ -22,8 +22,10 @@ fn compact_gtids(set: &GtidSet) -> String {
 /// other candidates.
 fn unusable_reason(observed: &Observed, ordinal: Ordinal) -> Option<PromotionBlocker> {
     let agent = observed.agent(ordinal)?;
-    let filtered = agent.server().and_then(|server| server.filtered.as_ref());
-    let filtered = filtered.map(|_| PromotionBlocker::Filtered);
+    let filtered = agent
+        .server()
+        .and_then(|server| server.filtered.as_ref())
+        .map(|_| PromotionBlocker::Filtered);
     filtered.or_else(|| agent.promotion_blocker())
 }
 

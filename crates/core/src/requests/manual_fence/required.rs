@@ -40,15 +40,13 @@ fn can_substitute(observed: &Observed, other: Ordinal, absent: Ordinal) -> bool 
     if observed.is_surplus(other) {
         return false;
     }
-    match observed.is_fence_requested(other) {
+    if observed.is_fence_requested(other) {
         // Of several instances with a pending fence, the lowest ordinal rejoins first.
-        true => other < absent && !observed.manual_fences.active.contains(&other),
+        other < absent && !observed.manual_fences.active.contains(&other)
+    } else {
         // An instance that needs a clone or is excluded will not acknowledge soon. This runs
         // while `absent` is being classified, so it cannot use `Classified`.
-        false => {
-            observed.agent(other).is_none()
-                || is_acker_or_rejoining(&classify_replica(observed, other))
-        }
+        observed.agent(other).is_none() || is_acker_or_rejoining(&classify_replica(observed, other))
     }
 }
 

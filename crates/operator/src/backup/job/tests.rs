@@ -69,7 +69,8 @@ fn reads_the_result_from_the_terminated_container() {
 
 #[test]
 fn pod_that_cannot_start_is_reported_and_then_fails() {
-    let (job, pod) = (job(&json!([])), pod(&json!({"waiting": {}})));
+    let job = job(&json!([]));
+    let pod = pod(&json!({"waiting": {}}));
     let problem = StartProblem {
         message: "mount timed out".into(),
         is_definite: false,

@@ -12,7 +12,8 @@ fn describe(steps: Vec<Step>) -> Vec<String> {
     let describe = |step| match step {
         Step::CreateRecord { name, trigger, .. } => format!("create {name} {trigger}"),
         Step::SetRecordStatus { backup, status } => {
-            let (name, reason) = (backup.name_any(), &status.conditions[0].reason);
+            let name = backup.name_any();
+            let reason = &status.conditions[0].reason;
             format!("set {name} {} {reason}", status.phase)
         }
         Step::DeleteRecord { name, .. } => format!("delete {name}"),

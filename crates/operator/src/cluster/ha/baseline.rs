@@ -56,7 +56,8 @@ fn outcome_and_refusal_labels() {
 
 #[test]
 fn error_labels() {
-    let (api, text) = (|| kube::Error::TlsRequired, String::new);
+    let api = || kube::Error::TlsRequired;
+    let text = String::new;
     let pass = [
         PassError::ReadCluster(api()),
         PassError::ReadRecord(record_parse_error()),

@@ -76,7 +76,8 @@ impl HaReconciler {
     /// Hands the agent connections and known GTID sets over to the cleanup.
     pub(super) fn prepare_cleanup(&mut self) -> PostDeletionCleanup {
         let context = self.context.clone();
-        let (trigger, term) = (self.shared.wake.clone(), context.term.clone());
+        let trigger = self.shared.wake.clone();
+        let term = context.term.clone();
         let empty_pool =
             AgentPool::new(trigger, term, context.dialer.clone(), context.pacer.clone());
         PostDeletionCleanup {
@@ -187,7 +188,9 @@ impl PostDeletionCleanup {
     }
 
     fn pvc_protected_event(&self, pvc: &PersistentVolumeClaim) -> ClusterEvent {
-        let (cluster, pvc, label) = (&self.key.name, pvc.name_any(), labels::PROTECTED);
+        let cluster = &self.key.name;
+        let pvc = pvc.name_any();
+        let label = labels::PROTECTED;
         let message = format!(
             "PVC {pvc} was not deleted with MySQLCluster {cluster} because it has the label \
              {label}. Removing the label permanently deletes the PVC and its data: kubectl \

@@ -60,8 +60,8 @@ impl HaReconciler {
         let primary = cluster
             .status
             .as_ref()
-            .and_then(|status| status.primary.as_deref());
-        let primary = primary.and_then(|name| parse_ordinal(&self.key.name, name));
+            .and_then(|status| status.primary.as_deref())
+            .and_then(|name| parse_ordinal(&self.key.name, name));
         let clients = self.agents.clients(primary);
         let shared = self.shared.clone();
         tokio::spawn(async move {

@@ -14,7 +14,6 @@ use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
 pub(super) enum PassError {
     #[error("failed to read the MySQLCluster: {n}", n = api_error_message(.0))]
     ReadCluster(#[source] kube::Error),
-    /// The stored HA record is corrupt, so no decision can be made.
     #[error(transparent)]
     ReadRecord(#[from] RecordParseError),
     #[error("failed to update the status: {n}", n = api_error_message(.0))]
@@ -65,12 +64,10 @@ impl PassError {
 /// The failure of one action. The next pass observes the result and plans again.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ActionError {
-    /// The compare-and-swap on the HA record failed (R1).
     #[error("the HA record was modified concurrently")]
     RecordConflict,
     #[error("failed to patch status.ha: {n}", n = api_error_message(.0))]
     WriteRecord(#[source] kube::Error),
-    /// The installed CRD lacks fields that this operator writes.
     #[error(transparent)]
     CrdOutdated(MissingCrdFields),
     /// The stored HA record differs from the one sent. Holds the resulting MySQLCluster.
@@ -83,20 +80,14 @@ pub(super) enum ActionError {
     AgentRequest(#[from] crate::agents::AgentRequestError),
     #[error("failed to patch the Pod labels: {n}", n = api_error_message(.0))]
     SetRole(#[source] kube::Error),
-    /// The fallback EndpointSlice could not be updated.
     #[error(transparent)]
     FallbackEndpoints(#[from] crate::cluster::endpoints::EndpointSliceError),
     #[error("failed to create {object}: {n}", n = api_error_message(source))]
-    Create {
-        /// The kind and name of the Pod or PVC.
-        object: String,
-        source: kube::Error,
-    },
+    Create { object: String, source: kube::Error },
     #[error("the MySQLCluster has no valid spec")]
     NoValidSpec,
     #[error("API request for the Pod failed: {n}", n = api_error_message(.0))]
     DeletePod(#[source] kube::Error),
-    /// A PVC could not be read, annotated or deleted.
     #[error("API request for the PVC failed: {n}", n = api_error_message(.0))]
     PvcRequest(#[source] kube::Error),
     #[error("the PVC is still mounted by a Pod")]
@@ -108,7 +99,6 @@ pub(super) enum ActionError {
     ForeignPvc { name: String },
     #[error("PVC {name} is being deleted; the instance will be created afterwards")]
     PvcTerminating { name: String },
-    /// The PVC started terminating after the snapshot was taken.
     #[error(
         "PVC {name} just started terminating, so deleting the Pod would destroy its data; the \
          operator will re-evaluate"
@@ -119,7 +109,6 @@ pub(super) enum ActionError {
          different cluster name"
     )]
     ForeignPod { name: String },
-    /// Another client keeps changing the role label.
     #[error(
         "role label updates are rate limited after too many changes in one minute; to find the \
          conflicting field manager, run: kubectl -n {namespace} get pod {name} \

@@ -27,7 +27,8 @@ pub(super) fn notices_by_instance(
     let mut notices = BTreeMap::new();
     for (ordinal, snapshot) in snapshots {
         if let AgentSnapshot::Reachable(agent) = snapshot {
-            let (warnings, repairs) = (agent.state.warnings.clone(), agent.state.repairs.clone());
+            let warnings = agent.state.warnings.clone();
+            let repairs = agent.state.repairs.clone();
             notices.insert(*ordinal, AgentNotices { warnings, repairs });
         }
     }

@@ -36,9 +36,10 @@ pub(super) fn request_priority(decision: &PassDecision, now: Instant) -> Priorit
         | Situation::Offline
         | Situation::Deleting => false,
     };
-    match is_urgent || routes_writes(&decision.plan) {
-        true => Priority::Failover(now),
-        false => Priority::Repair,
+    if is_urgent || routes_writes(&decision.plan) {
+        Priority::Failover(now)
+    } else {
+        Priority::Repair
     }
 }
 

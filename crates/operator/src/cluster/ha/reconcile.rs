@@ -142,8 +142,12 @@ impl HaReconciler {
 
     /// Returns the cached MySQLCluster or the result of the last write, whichever is newer.
     pub(super) fn latest_cluster(&mut self) -> Option<Arc<MySQLCluster>> {
-        let cached = self.context.caches.clusters.get(&self.key, &self.key.name);
-        let cached = cached.filter(|cluster| cluster.metadata.uid.as_deref() == Some(&self.uid))?;
+        let cached = self
+            .context
+            .caches
+            .clusters
+            .get(&self.key, &self.key.name)
+            .filter(|cluster| cluster.metadata.uid.as_deref() == Some(&self.uid))?;
         let version = |cluster: &MySQLCluster| cluster.resource_version()?.parse::<u64>().ok();
         match &self.last_written {
             Some(written) if version(written) > version(&cached) => Some(written.clone()),

@@ -48,7 +48,8 @@ pub(super) enum Requeue {
 impl HaReconciler {
     /// `retry` is the delay before the actions of this pass may be repeated.
     pub(super) fn next_requeue(&self, decision: &PassDecision, retry: Option<Duration>) -> Requeue {
-        let (observed, now) = (&decision.observed, Instant::now());
+        let observed = &decision.observed;
+        let now = Instant::now();
         let timeout = is_waiting(observed, &decision.judgement)
             .then(|| next_timeout_milliseconds(observed))
             .flatten()
@@ -72,9 +73,10 @@ impl HaReconciler {
     }
 
     pub(super) fn action_retry_interval(&self) -> Duration {
-        match self.decision_changed_at.elapsed() > IDLE_THRESHOLD {
-            true => IDLE_REQUEUE_INTERVAL,
-            false => ACTIVE_REQUEUE_INTERVAL,
+        if self.decision_changed_at.elapsed() > IDLE_THRESHOLD {
+            IDLE_REQUEUE_INTERVAL
+        } else {
+            ACTIVE_REQUEUE_INTERVAL
         }
     }
 }

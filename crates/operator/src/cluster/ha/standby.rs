@@ -47,7 +47,8 @@ pub(super) fn source_status(
     previous: Option<&SourceStatus>,
 ) -> Option<SourceStatus> {
     observed.spec.source?;
-    let (record, link) = (&observed.record, source_link(observed));
+    let record = &observed.record;
+    let link = source_link(observed);
     let was_promoted = previous.is_some_and(|it| it.phase == SourcePhase::Promoted);
     let is_open = super::status::writable_primary_name(observed).is_some();
     let phase = match link.map(|link| &link.state) {

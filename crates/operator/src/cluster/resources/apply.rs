@@ -86,7 +86,8 @@ impl ApplyHistory {
     where
         K: Resource<DynamicType = ()>,
     {
-        let (object, now) = (ObjectPath::from_object(desired), Instant::now());
+        let object = ObjectPath::from_object(desired);
+        let now = Instant::now();
         match live {
             Some(_) => self.writes.write_delay(&object, now),
             None => self.writes.recreate_delay(&object, now),
@@ -231,7 +232,8 @@ where
     };
     let fields = differing.unwrap_or_default();
     if let Some(delay) = history.apply_delay(desired, live.as_deref()) {
-        let (kind, name) = (request.kind, request.name);
+        let kind = request.kind;
+        let name = request.name;
         return Err(ReconcileError::RateLimited {
             kind,
             name,
@@ -289,9 +291,10 @@ impl<K: Resource<DynamicType = ()> + DeserializeOwned + Serialize + Clone + Debu
                     let _removed = remove_field(&mut value, &conflicting.field);
                 }
                 // Yielded fields were removed above, so forcing takes over only the others.
-                let params = match conflicting.iter().all(|conflicting| yielded(&conflicting)) {
-                    true => unforced,
-                    false => unforced.force(),
+                let params = if conflicting.iter().all(|conflicting| yielded(&conflicting)) {
+                    unforced
+                } else {
+                    unforced.force()
                 };
                 let applied = self.patch(&value, &params).await;
                 (applied.map_err(|error| self.api_error(error))?, conflicting)
@@ -327,11 +330,13 @@ impl<K: Resource<DynamicType = ()> + DeserializeOwned + Serialize + Clone + Debu
         rewritten: Vec<ConflictingField>,
     ) -> Vec<ApplyConflict> {
         let of = |decision: ConflictPolicy| -> Vec<ConflictingField> {
-            let fields = fields.iter();
-            let fields = fields.filter(|fields| fields.decision(self.kind) == Some(decision));
+            let fields = fields
+                .iter()
+                .filter(|fields| fields.decision(self.kind) == Some(decision));
             fields.cloned().collect()
         };
-        let (taken, mut yielded) = (of(ConflictPolicy::Take), of(ConflictPolicy::Yield));
+        let taken = of(ConflictPolicy::Take);
+        let mut yielded = of(ConflictPolicy::Yield);
         yielded.extend(rewritten);
         [
             (ConflictPolicy::Take, taken),

@@ -20,15 +20,17 @@ impl ResourceReconciler {
         valid_spec: &ValidatedSpec,
         objects: &OwnedObjects,
     ) -> Result<(), ReconcileError> {
-        let (cluster, context) = (&valid_spec.cluster, self.context.clone());
+        let cluster = &valid_spec.cluster;
+        let context = self.context.clone();
         // Without its watch, the Deployment would be applied on every pass.
         let may_run = is_bootstrapped(resource) && context.caches.deployments.is_synced();
         let Some(backup) = cluster.backup.as_ref().filter(|_| may_run) else {
             return Ok(());
         };
-        let mode = match resource.spec.offline {
-            true => ArchiverMode::Stopped,
-            false => ArchiverMode::Running,
+        let mode = if resource.spec.offline {
+            ArchiverMode::Stopped
+        } else {
+            ArchiverMode::Running
         };
         let deployment = archiver_deployment(cluster, backup, mode, &context.agent_image);
         let name = deployment.name_any();

@@ -14,7 +14,8 @@ use crate::pki::PkiError;
 
 /// One error for each reason.
 fn sample_errors() -> Vec<ReconcileError> {
-    let (api, text) = (|| Box::new(kube::Error::TlsRequired), String::new);
+    let api = || Box::new(kube::Error::TlsRequired);
+    let text = String::new;
     vec![
         ReconcileError::Api {
             verb: "",

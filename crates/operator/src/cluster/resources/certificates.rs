@@ -120,11 +120,13 @@ impl ResourceReconciler {
         let mode = self.context.game_days;
         let game_day_certificate = game_days::stored_client_certificate(valid_spec, mode, objects);
         let game_day_certificate = game_day_certificate.as_deref();
-        let instances = objects.ordinals.iter();
-        let instances = instances.map(|&ordinal| CertificateSubject::Instance {
-            ordinal,
-            game_day_certificate,
-        });
+        let instances = objects
+            .ordinals
+            .iter()
+            .map(|&ordinal| CertificateSubject::Instance {
+                ordinal,
+                game_day_certificate,
+            });
         let game_day_subject =
             game_days::are_allowed(valid_spec, mode).then_some(CertificateSubject::GameDays);
         let backup_subject = valid_spec
@@ -150,7 +152,8 @@ impl ResourceReconciler {
         objects: &OwnedObjects,
         (subject, issuer): (CertificateSubject<'_>, Issuer<'_>),
     ) -> Result<(), ReconcileError> {
-        let (client, cluster) = (self.context.client.clone(), &valid_spec.cluster);
+        let client = self.context.client.clone();
+        let cluster = &valid_spec.cluster;
         let secret = subject.secret_name(&cluster.name);
         let cached = objects.secret(&secret);
         let owner = (resource, cluster);

@@ -8,12 +8,9 @@ use crate::pki::PkiError;
 /// A failure to reconcile one object. The text is shown in the `Reconciled` condition.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ReconcileError {
-    /// An API request failed.
     #[error("failed to {verb} {kind} {name}: {n}", n = api_error_message(source))]
     Api {
-        /// The attempted operation.
         verb: &'static str,
-        /// Kind of the object.
         kind: &'static str,
         name: String,
         source: Box<kube::Error>,
@@ -37,7 +34,6 @@ pub(super) enum ReconcileError {
          rolling restart is postponed and the previous settings remain in effect"
     )]
     SettingsWait { config_map: String },
-    /// A certificate could not be issued or parsed.
     #[error("Secret {secret}: {source}")]
     Certificate { secret: String, source: PkiError },
     /// The certificate in `spec.tls.secretName` cannot be used.
@@ -76,7 +72,6 @@ pub(super) enum ReconcileError {
         namespace: String,
         since: time::OffsetDateTime,
     },
-    /// The application Secret lacks keys whose values cannot be recovered.
     #[error(
         "Secret {secret} is missing keys ({k}) that the operator cannot restore, so the \
          cluster's Pods cannot start. Add the values that the application uses. To discard the \
@@ -89,7 +84,6 @@ pub(super) enum ReconcileError {
         namespace: String,
         keys: Vec<&'static str>,
     },
-    /// A user-provided application Secret lacks keys.
     #[error(
         "user-provided Secret {secret} is missing keys ({k}), so the cluster's Pods cannot \
          start. Add them: user and password define the application's MySQL account, and database \
@@ -100,7 +94,6 @@ pub(super) enum ReconcileError {
         secret: String,
         keys: Vec<&'static str>,
     },
-    /// The application Secret has an invalid user, password or database.
     #[error(
         "Secret {secret} is invalid: {key} {reason}. The application's MySQL account is created \
          from this Secret; correct the value"
@@ -115,18 +108,17 @@ pub(super) enum ReconcileError {
     #[error(
         "{kind} {name} {f}. The operator is delaying the repair because it wrote the object too \
          often in the last minute; check for another controller that modifies it",
-        f = match fields.is_empty() {
-            true => "is missing".to_owned(),
-            false => format!("differs from the desired state ({})", fields.join(", ")),
-        }
+        f = if fields.is_empty() {
+"is missing".to_owned()
+} else {
+format!("differs from the desired state ({})", fields.join(", "))
+}
     )]
     RateLimited {
-        /// Kind of the object.
         kind: &'static str,
         name: String,
         /// The fields that differ. Empty if the object is missing.
         fields: Vec<String>,
-        /// The delay until the next write is allowed.
         delay: Duration,
     },
     /// Another cluster or application uses an object name that this cluster needs.
@@ -136,14 +128,10 @@ pub(super) enum ReconcileError {
         rest = name_conflict_advice(*bootstrapped, cluster)
     )]
     NameConflict {
-        /// Kind of the object.
         kind: &'static str,
         name: String,
-        /// Who uses the name.
         user: String,
-        /// This cluster.
         cluster: String,
-        /// Whether this cluster has ever had a primary.
         bootstrapped: bool,
     },
     /// A Pod of the adopted cluster must be deleted, but that would destroy its terminating PVC.
@@ -157,16 +145,13 @@ pub(super) enum ReconcileError {
         pod: String,
         namespace: String,
         pvc: String,
-        /// The command that sets the PersistentVolume's reclaim policy to Retain.
         retain_command: String,
     },
-    /// An object with the required name has another controller.
     #[error(
         "{kind} {name} is owned by {owner}, so this cluster cannot use it. Use a different name \
          for the object or the cluster"
     )]
     ForeignOwner {
-        /// Kind of the object.
         kind: &'static str,
         name: String,
         owner: String,
@@ -189,21 +174,21 @@ pub(super) enum ReconcileError {
     UnownedSecret {
         name: String,
         namespace: String,
-        /// The UID of the cluster that created the Secret, from its label.
         creator_uid: Option<String>,
     },
 }
 
 /// Describes the impact of a name conflict and how to resolve it.
 fn name_conflict_advice(bootstrapped: bool, cluster: &str) -> String {
-    match bootstrapped {
-        true => "The cluster keeps running without this object. Migrate one of the clusters to a \
+    if bootstrapped {
+        "The cluster keeps running without this object. Migrate one of the clusters to a \
              different name"
-            .to_owned(),
-        false => format!(
+            .to_owned()
+    } else {
+        format!(
             "The cluster cannot be provisioned. Delete MySQLCluster {cluster} and recreate it \
              with a different name"
-        ),
+        )
     }
 }
 

@@ -17,13 +17,9 @@ use crate::k8s::cache::ClusterKey;
 
 /// The owned objects by name.
 pub(super) struct OwnedObjects {
-    /// Secrets.
     pub secrets: BTreeMap<String, Arc<Secret>>,
-    /// Services.
     pub services: BTreeMap<String, Arc<Service>>,
-    /// ConfigMaps.
     pub config_maps: BTreeMap<String, Arc<ConfigMap>>,
-    /// PodDisruptionBudgets.
     pub pdbs: BTreeMap<String, Arc<PodDisruptionBudget>>,
     /// The archiver's Deployment.
     pub deployments: BTreeMap<String, Arc<Deployment>>,
@@ -35,7 +31,6 @@ pub(super) struct OwnedObjects {
     pub pvcs: BTreeMap<String, Arc<PersistentVolumeClaim>>,
     /// Instances that are in the spec, are in the HA record or have a Pod.
     pub ordinals: BTreeSet<u32>,
-    /// Pods.
     pub pods: BTreeMap<String, Arc<Pod>>,
     /// The role of the Pod that mounts each PVC, by PVC name.
     pub pvc_roles: BTreeMap<String, String>,

@@ -14,14 +14,17 @@ impl ResourceReconciler {
     /// A CA Secret without an owner means that a tool such as Velero recreated a cluster, which
     /// keeps its identity. A deleted cluster's retained PVCs do not count.
     pub(super) fn identity(&self) -> Identity {
-        let (caches, key, uid) = (&self.context.caches, &self.key, self.uid.as_str());
+        let caches = &self.context.caches;
+        let key = &self.key;
+        let uid = self.uid.as_str();
         let services = caches.services.for_cluster(key);
         let services = services.values().filter(|it| is_created_by(&***it, uid));
         let pvcs = caches.pvcs.for_cluster(key);
         let pvcs = pvcs.values().filter(|it| is_created_by(&***it, uid));
         let ca = caches.secrets.get(key, &names::ca_secret(&key.name));
-        let ca = ca.as_deref();
-        let ca = ca.filter(|ca| is_created_by(*ca, uid) || orphan_cluster_uid(*ca).is_some());
+        let ca = ca
+            .as_deref()
+            .filter(|ca| is_created_by(*ca, uid) || orphan_cluster_uid(*ca).is_some());
         let objects = services.map(|it| it.meta()).chain(pvcs.map(|it| it.meta()));
         Identity::of_objects(objects.chain(ca.map(Resource::meta)))
     }

@@ -180,9 +180,10 @@ impl ImageHistory {
         }
         let is_revert = working == Some(&desired.image)
             && self.working_config.as_ref() == Some(&desired.config);
-        match is_revert {
-            true => ImageStep::Accept,
-            false => ImageStep::Check,
+        if is_revert {
+            ImageStep::Accept
+        } else {
+            ImageStep::Check
         }
     }
 
@@ -195,9 +196,12 @@ impl ImageHistory {
     /// Explains why the data cannot be used with `target`.
     pub(super) fn unsupported_path(&self, target: Series) -> Option<String> {
         let current = self.working.as_ref()?.series;
-        (!current.can_change_to(target)).then(|| match target < current {
-            true => format!("MySQL {current} data cannot be downgraded to {target}"),
-            false => format!("the upgrade from MySQL {current} to {target} is not supported"),
+        (!current.can_change_to(target)).then(|| {
+            if target < current {
+                format!("MySQL {current} data cannot be downgraded to {target}")
+            } else {
+                format!("the upgrade from MySQL {current} to {target} is not supported")
+            }
         })
     }
 

@@ -145,9 +145,12 @@ struct ResourceReconciler {
 impl ResourceReconciler {
     /// Runs one pass. Returns the delay until the next, or `None` if the cluster was deleted.
     async fn run_pass(&mut self, shared: &SharedClusterState) -> Option<Duration> {
-        let cluster = self.context.caches.clusters.get(&self.key, &self.key.name);
-        let cluster =
-            cluster.filter(|cluster| cluster.metadata.uid.as_deref() == Some(&self.uid))?;
+        let cluster = self
+            .context
+            .caches
+            .clusters
+            .get(&self.key, &self.key.name)
+            .filter(|cluster| cluster.metadata.uid.as_deref() == Some(&self.uid))?;
         if cluster.metadata.deletion_timestamp.is_some() {
             return Some(RESYNC_INTERVAL);
         }
@@ -207,7 +210,8 @@ impl ResourceReconciler {
         shared: &SharedClusterState,
     ) {
         let conditions = self.conditions(cluster, &review, errors);
-        let (valid_spec, mut warnings) = (review.valid_spec, review.warnings);
+        let valid_spec = review.valid_spec;
+        let mut warnings = review.warnings;
         for (_, pod) in self.instance_pods() {
             warnings.extend(oom_kills::warning(&pod, jiff::Timestamp::now()));
             warnings.extend(sidecars::warning(&pod, jiff::Timestamp::now()));
@@ -321,7 +325,8 @@ impl ResourceReconciler {
             // Keep renewing certificates: instances reject each other's once they expire.
             errors = self.reconcile_secrets(resource, valid_spec, &objects).await;
         }
-        let (client, namespace) = (&self.context.client, &self.key.namespace);
+        let client = &self.context.client;
+        let namespace = &self.key.namespace;
         self.pending_reasons
             .poll_events(client, namespace, &objects)
             .await;

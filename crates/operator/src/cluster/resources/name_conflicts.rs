@@ -97,8 +97,8 @@ impl ResourceReconciler {
         };
         let clusters = &self.context.caches.clusters;
         let user = live.as_deref().and_then(|live| {
-            let cluster = other_owning_cluster(clusters, live, &self.uid);
-            let cluster = cluster.map(|name| format!("MySQLCluster {name}"));
+            let cluster = other_owning_cluster(clusters, live, &self.uid)
+                .map(|name| format!("MySQLCluster {name}"));
             let is_foreign = belongs_to_other_application(live);
             cluster.or_else(|| is_foreign.then(|| "another application".to_owned()))
         });

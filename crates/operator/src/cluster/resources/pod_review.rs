@@ -44,9 +44,10 @@ impl ResourceReconciler {
             || pods
                 .iter()
                 .any(|(ordinal, pod)| matches_spec(&spec, resource, *ordinal, pod));
-        let result = match is_known {
-            true => Ok(None),
-            false => self.create_in_dry_run(&pod).await,
+        let result = if is_known {
+            Ok(None)
+        } else {
+            self.create_in_dry_run(&pod).await
         };
         match result {
             Ok(None) => {

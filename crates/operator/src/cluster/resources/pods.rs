@@ -94,7 +94,8 @@ impl ResourceReconciler {
         pod: &Pod,
         drifted: &BTreeMap<String, String>,
     ) -> Result<(), ReconcileError> {
-        let (kind, name) = (kind::<Pod>(), pod.name_any());
+        let kind = kind::<Pod>();
+        let name = pod.name_any();
         if let Some(delay) = self.apply_history.write_delay(pod) {
             return Err(ReconcileError::RateLimited {
                 kind,
@@ -149,7 +150,8 @@ mod tests {
             serde_json::from_value(json!({"metadata": {"annotations": annotations}})).unwrap()
         };
         let both = |value: Value| json!({SAFE_TO_EVICT: value, SAFE_TO_EVICT_BY_DEFAULT: value});
-        let (default, none) = (both(json!("true")), json!({}));
+        let default = both(json!("true"));
+        let none = json!({});
         for (actual, desired, patch) in [
             (&none, &default, Some(default.clone())),
             (&default, &none, Some(both(Value::Null))),

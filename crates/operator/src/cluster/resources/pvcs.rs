@@ -70,7 +70,8 @@ impl ResourceReconciler {
         mut desired: PersistentVolumeClaim,
         live: &Arc<PersistentVolumeClaim>,
     ) -> Result<(), ReconcileError> {
-        let (current_size, desired_size) = (format_size(size(live)), format_size(size(&desired)));
+        let current_size = format_size(size(live));
+        let desired_size = format_size(size(&desired));
         let applied_result = self.reconcile_object(
             resource,
             FieldManager::Volumes,
@@ -130,7 +131,8 @@ impl ResourceReconciler {
         pvc: &PersistentVolumeClaim,
         role: &str,
     ) -> Result<(), ReconcileError> {
-        let (kind, name) = (kind::<PersistentVolumeClaim>(), pvc.name_any());
+        let kind = kind::<PersistentVolumeClaim>();
+        let name = pvc.name_any();
         if let Some(delay) = self.apply_history.write_delay(pvc) {
             return Err(ReconcileError::RateLimited {
                 kind,
@@ -196,11 +198,10 @@ impl ResourceReconciler {
     pub(super) fn deletion_summary(&self, valid_spec: &ValidatedSpec) -> String {
         let pvcs = self.context.caches.pvcs.for_cluster(&self.key);
         let data = describe_data_retention(&pvcs, &valid_spec.cluster);
-        match valid_spec.cluster.protection {
-            true => format!(
-                "Deletion is blocked by spec.deletion.protection. Without protection: {data}"
-            ),
-            false => data,
+        if valid_spec.cluster.protection {
+            format!("Deletion is blocked by spec.deletion.protection. Without protection: {data}")
+        } else {
+            data
         }
     }
 
@@ -235,7 +236,9 @@ pub(crate) fn grow_pvc_to_match(
 }
 
 fn describe_data_retention(pvcs: &PvcsByName, cluster: &ValidatedCluster) -> String {
-    let (mut retained, mut deleted, mut terminating) = (Vec::new(), Vec::new(), Vec::new());
+    let mut retained = Vec::new();
+    let mut deleted = Vec::new();
+    let mut terminating = Vec::new();
     for (name, pvc) in pvcs {
         let is_owned = is_owned_by(&**pvc, &cluster.uid);
         let in_cluster = is_owned || pvc.labels().get(labels::CLUSTER_UID) == Some(&cluster.uid);
@@ -248,7 +251,8 @@ fn describe_data_retention(pvcs: &PvcsByName, cluster: &ValidatedCluster) -> Str
         };
         group.push(name.as_str());
     }
-    let (retained_names, deleted_names) = (retained.join(", "), deleted.join(", "));
+    let retained_names = retained.join(", ");
+    let deleted_names = deleted.join(", ");
     let data = match (
         cluster.deletion_policy,
         retained.is_empty(),
@@ -277,23 +281,26 @@ fn describe_data_retention(pvcs: &PvcsByName, cluster: &ValidatedCluster) -> Str
              although spec.deletion.policy is Delete."
         ),
     };
-    match terminating.is_empty() {
-        true => data,
-        false => format!(
+    if terminating.is_empty() {
+        data
+    } else {
+        format!(
             "{data} PVCs already being deleted: {}.",
             terminating.join(", ")
-        ),
+        )
     }
 }
 
 fn describe_oversized_pvcs(pvcs: &PvcsByName, cluster: &ValidatedCluster) -> Option<String> {
     let requested = &cluster.storage.size;
-    let larger = pvcs.iter().filter_map(|(name, pvc)| {
-        let current_size = size(pvc)?;
-        (quantity::to_nano_units(current_size) > quantity::to_nano_units(requested))
-            .then(|| format!("{name} has {}", current_size.0))
-    });
-    let larger: Vec<String> = larger.collect();
+    let larger: Vec<String> = pvcs
+        .iter()
+        .filter_map(|(name, pvc)| {
+            let current_size = size(pvc)?;
+            (quantity::to_nano_units(current_size) > quantity::to_nano_units(requested))
+                .then(|| format!("{name} has {}", current_size.0))
+        })
+        .collect();
     (!larger.is_empty()).then(|| {
         format!(
             "PVCs cannot shrink to spec.storage.size ({}) and keep their size: {}. Set \

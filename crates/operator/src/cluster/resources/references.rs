@@ -33,8 +33,11 @@ pub(super) async fn find_missing_secrets(
 ) -> Result<Vec<MissingSecret>, ReconcileError> {
     let secrets: Api<Secret> = Api::namespaced(client.clone(), &cluster.namespace);
     let mut missing = Vec::new();
-    let pull_secrets = cluster.pod_template.image_pull_secrets.iter();
-    let pull_secrets = pull_secrets.map(|it| ("spec.podTemplate.imagePullSecrets", &it.name));
+    let pull_secrets = cluster
+        .pod_template
+        .image_pull_secrets
+        .iter()
+        .map(|it| ("spec.podTemplate.imagePullSecrets", &it.name));
     let tls_secret = cluster
         .tls
         .secret_name
@@ -42,13 +45,15 @@ pub(super) async fn find_missing_secrets(
         .map(|name| (TLS_FIELD, name));
     let references: Vec<_> = pull_secrets.chain(tls_secret).collect();
     for (field, name) in references {
-        let found = secrets.get_metadata_opt(name).await;
-        let found = found.map_err(|source| ReconcileError::Api {
-            verb: "read",
-            kind: "Secret",
-            name: name.clone(),
-            source: Box::new(source),
-        })?;
+        let found = secrets
+            .get_metadata_opt(name)
+            .await
+            .map_err(|source| ReconcileError::Api {
+                verb: "read",
+                kind: "Secret",
+                name: name.clone(),
+                source: Box::new(source),
+            })?;
         if found.is_none() {
             missing.push(MissingSecret {
                 field,
@@ -68,9 +73,10 @@ pub(super) fn condition(missing: &[MissingSecret]) -> Condition {
             secret,
             namespace,
         } = missing;
-        let impact = match *field == TLS_FIELD {
-            true => "Clients get another certificate",
-            false => "Image pulls may fail",
+        let impact = if *field == TLS_FIELD {
+            "Clients get another certificate"
+        } else {
+            "Image pulls may fail"
         };
         format!(
             "Secret {secret}, referenced by {field}, does not exist in namespace {namespace}. \
@@ -78,12 +84,13 @@ pub(super) fn condition(missing: &[MissingSecret]) -> Condition {
         )
     };
     let all: Vec<String> = missing.iter().map(describe).collect();
-    let (reason, message) = match all.is_empty() {
-        true => (
+    let (reason, message) = if all.is_empty() {
+        (
             "AllFound",
             "All objects referenced by the spec exist.".to_owned(),
-        ),
-        false => ("SecretMissing", all.join(" ")),
+        )
+    } else {
+        ("SecretMissing", all.join(" "))
     };
     Condition {
         kind: "ReferencesResolved",

@@ -84,7 +84,8 @@ impl ResourceReconciler {
         if fields.is_empty() {
             return Ok(());
         }
-        let (kind, name) = (kind::<K>(), live.name_any());
+        let kind = kind::<K>();
+        let name = live.name_any();
         if let Some(delay) = self.apply_history.write_delay(live) {
             return Err(ReconcileError::RateLimited {
                 kind,
@@ -100,13 +101,15 @@ impl ResourceReconciler {
             ..PatchParams::default()
         };
         let api: Api<K> = Api::namespaced(self.context.client.clone(), &self.key.namespace);
-        let repaired = api.patch(&name, &params, &Patch::Merge(patch)).await;
-        let repaired = repaired.map_err(|source| ReconcileError::Api {
-            verb: "restore missing fields of",
-            kind,
-            name: name.clone(),
-            source: Box::new(source),
-        })?;
+        let repaired = api
+            .patch(&name, &params, &Patch::Merge(patch))
+            .await
+            .map_err(|source| ReconcileError::Api {
+                verb: "restore missing fields of",
+                kind,
+                name: name.clone(),
+                source: Box::new(source),
+            })?;
         let last_manager = last_external_manager(repaired.managed_fields()).map(str::to_owned);
         let note = report::revert_message(
             kind,
@@ -157,13 +160,16 @@ impl ResourceReconciler {
         }
         let clusters: Api<MySQLCluster> =
             Api::namespaced(self.context.client.clone(), &self.key.namespace);
-        let live = clusters.get_opt(&self.key.name).await;
-        let live = live.map_err(|source| ReconcileError::Api {
-            verb: "read",
-            kind: api::KIND,
-            name: self.key.name.clone(),
-            source: Box::new(source),
-        })?;
+        let live =
+            clusters
+                .get_opt(&self.key.name)
+                .await
+                .map_err(|source| ReconcileError::Api {
+                    verb: "read",
+                    kind: api::KIND,
+                    name: self.key.name.clone(),
+                    source: Box::new(source),
+                })?;
         Ok(live.is_some_and(|live| {
             live.uid().as_ref() == Some(&self.uid) && live.metadata.deletion_timestamp.is_none()
         }))
@@ -200,8 +206,10 @@ impl ResourceReconciler {
             source: Box::new(source),
         };
         // Check the Pod's volumes on the live object, not the stripped cached copy.
-        let live = api.get_opt(&name).await;
-        let live = live.map_err(|source| to_error("read", source))?;
+        let live = api
+            .get_opt(&name)
+            .await
+            .map_err(|source| to_error("read", source))?;
         let Some(pod) = live.filter(blocks_adoption) else {
             return Ok(());
         };
@@ -232,13 +240,15 @@ impl ResourceReconciler {
         let namespace = &self.key.namespace;
         let pvcs: Api<PersistentVolumeClaim> =
             Api::namespaced(self.context.client.clone(), namespace);
-        let terminating = terminating_pvc_of(&pvcs, pod).await;
-        let terminating = terminating.map_err(|source| ReconcileError::Api {
-            verb: "read the PVCs of",
-            kind: kind::<Pod>(),
-            name: pod.name_any(),
-            source: Box::new(source),
-        })?;
+        let terminating =
+            terminating_pvc_of(&pvcs, pod)
+                .await
+                .map_err(|source| ReconcileError::Api {
+                    verb: "read the PVCs of",
+                    kind: kind::<Pod>(),
+                    name: pod.name_any(),
+                    source: Box::new(source),
+                })?;
         terminating.map_or(Ok(()), |pvc| {
             Err(ReconcileError::TerminatingPvc {
                 retain_command: retain_pv_command(namespace, &pvc),

@@ -28,9 +28,10 @@ impl ResourceReconciler {
         let desired = [headless, primary, replica];
         let exists = |service: &Service| objects.services.contains_key(&service.name_any());
         let context = self.context.clone();
-        let _name_guard = match desired.iter().all(exists) {
-            true => None,
-            false => Some(context.service_name_locks.lock(&self.key).await),
+        let _name_guard = if desired.iter().all(exists) {
+            None
+        } else {
+            Some(context.service_name_locks.lock(&self.key).await)
         };
         if !is_bootstrapped(resource) {
             self.check_service_name_conflicts(resource)?;
@@ -41,7 +42,8 @@ impl ResourceReconciler {
                     .await?;
             }
         }
-        let (mut outcome, mut available) = (Ok(()), Vec::new());
+        let mut outcome = Ok(());
+        let mut available = Vec::new();
         for desired in desired {
             let cached = objects.services.get(&desired.name_any()).cloned();
             match self

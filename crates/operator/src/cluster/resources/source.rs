@@ -150,7 +150,9 @@ mod tests {
 
     #[test]
     fn requires_credentials_and_the_ca_that_the_tls_mode_needs() {
-        let (user, password, ca) = (("user", "u"), ("password", "p"), ("ca.crt", "c"));
+        let user = ("user", "u");
+        let password = ("password", "p");
+        let ca = ("ca.crt", "c");
         assert_eq!(
             keys("Required", &[user, password, ca]),
             Ok(vec!["source.json"])

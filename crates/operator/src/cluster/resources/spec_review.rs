@@ -12,8 +12,9 @@ use k8s_openapi::api::core::v1::Pod;
 use katazuke_core::record::Ordinal;
 use kube::ResourceExt;
 use manifests::{ValidatedCluster, my_cnf, validate};
+use mycnf::option_name;
 use tokio::time::Instant;
-use wire::variables::{canonical_name, parse_size};
+use wire::variables::parse_size;
 
 use super::error::ReconcileError;
 use super::image_check::CheckOutcome;
@@ -158,7 +159,8 @@ impl ResourceReconciler {
         instances: &[InstanceImage],
         review: &mut SpecReview,
     ) -> Option<Series> {
-        let (image, accepted) = (&desired.image, &spec.cluster.image);
+        let image = &desired.image;
+        let accepted = &spec.cluster.image;
         let outcome = match spec.images.next_step(&spec.cluster, desired, instances) {
             ImageStep::Accept => return None,
             ImageStep::Refuse(reason) => CheckOutcome::Refused(reason),
@@ -233,8 +235,7 @@ impl ResourceReconciler {
         let mut pods = self.instance_pods().into_iter();
         if pods.any(|(_, pod)| !pod.annotations().contains_key(manifests::RESTART_HASH)) {
             cluster.config.retain(|key, value| {
-                canonical_name(key) != "default_time_zone"
-                    || !value.starts_with(char::is_alphabetic)
+                option_name(key) != "default_time_zone" || !value.starts_with(char::is_alphabetic)
             });
         }
         my_cnf(&cluster)
@@ -278,7 +279,7 @@ fn changed_immutable_settings(
                 let found = cluster
                     .config
                     .iter()
-                    .rfind(|(key, _)| canonical_name(key) == name);
+                    .rfind(|(key, _)| option_name(key) == name);
                 found.map_or(default, |(_, value)| value.as_str())
             });
             (parse_size(old) != parse_size(new)).then(|| format!(

@@ -33,7 +33,9 @@ impl ResourceReconciler {
 
     /// Returns the object's kind, or `None` if it does not belong to this cluster.
     fn kind_of(&self, object: &ObjectPath) -> Option<&'static str> {
-        let (caches, key, name) = (&self.context.caches, &self.key, object.name.as_str());
+        let caches = &self.context.caches;
+        let key = &self.key;
+        let name = object.name.as_str();
         let (kind, in_cluster) = match object.resource.as_str() {
             "mysqlclusters" => ("MySQLCluster", name == key.name),
             "pods" => ("Pod", caches.pods.get(key, name).is_some()),

@@ -93,8 +93,10 @@ impl Upgrade<'_> {
     }
 
     fn message(&self, state: &str, reason: &str) -> String {
-        let (target, accepted) = (self.target, self.accepted_image);
-        let (namespace, name) = (&self.desired.namespace, &self.desired.name);
+        let target = self.target;
+        let accepted = self.accepted_image;
+        let namespace = &self.desired.namespace;
+        let name = &self.desired.name;
         let ignored = match self.annotation() {
             Some(_) => {
                 format!(" Annotation {FORCE_UPGRADE} was ignored: its value is not {target}.")

@@ -288,7 +288,8 @@ mod tests {
 
     #[test]
     fn watch_error_is_new_after_a_change_or_recovery() {
-        let (mut failures, start) = (WatchFailures::default(), Instant::now());
+        let mut failures = WatchFailures::default();
+        let start = Instant::now();
         let errors = [
             ("403", 0),
             ("403", 1),

@@ -77,7 +77,8 @@ impl<K: Resource<DynamicType = ()>> Guarded<K> {
         match &self.0.0 {
             Ok(_) => objects.remove(&name),
             Err(invalid) => {
-                let (reference, error) = (self.object_ref(&()), invalid.error.clone());
+                let reference = self.object_ref(&());
+                let error = invalid.error.clone();
                 objects.insert(name, UnreadableObject { reference, error })
             }
         };
@@ -102,7 +103,8 @@ where
     /// Records whether the event's object is readable, and returns the event to apply, if any.
     pub(super) fn resolve_unreadable(&self, event: Event<Guarded<K>>) -> Option<Event<K>> {
         let state = &mut *self.write();
-        let (index, unreadable) = (&state.index, &mut state.unreadable);
+        let index = &state.index;
+        let unreadable = &mut state.unreadable;
         let cached = |object: &Guarded<K>| index.get(&NamespacedName::from_object(object));
         match event {
             Event::Init => {
@@ -162,7 +164,8 @@ mod tests {
             }
             (cache.keys().len(), cache.unreadable().len())
         };
-        let (good, bad) = (|uid| node(uid, &json!({})), |uid| node(uid, &json!(7)));
+        let good = |uid| node(uid, &json!({}));
+        let bad = |uid| node(uid, &json!(7));
         let list = |node| vec![Event::Init, Event::InitApply(node), Event::InitDone];
         assert_eq!(apply(list(bad("1"))), (0, 1));
         assert_eq!(apply(vec![Event::Apply(good("1"))]), (1, 0));

@@ -115,7 +115,8 @@ impl FakeAgent {
                 state.mysqld = running_mysqld();
             }
             Command::SemiSync { k } | Command::Promote { k, .. } => {
-                let (enabled, k) = (*k > 0, *k);
+                let enabled = *k > 0;
+                let k = *k;
                 update_server(&mut state, |server| {
                     server.semi_sync.enabled = enabled;
                     server.semi_sync.k = k;

@@ -141,7 +141,8 @@ impl Dialer for InMemoryDialer {
         _: ServerName<'static>,
         _: Arc<ClientConfig>,
     ) -> DialFuture {
-        let (simulation, clock) = (self.simulation.clone(), self.clock);
+        let simulation = self.simulation.clone();
+        let clock = self.clock;
         let crash_injector = self.crash_injector.clone();
         Box::pin(async move {
             let refused = || std::io::Error::from(std::io::ErrorKind::ConnectionRefused);
@@ -234,8 +235,12 @@ impl SimulatedAgent {
             return Ok(self.handle_upgrade_check());
         }
         let is_trial = request.uri().path() == wire::PATH_CONFIG_VALIDATION;
-        let body = request.into_body().collect().await;
-        let body = body.map_err(std::io::Error::other)?.to_bytes();
+        let body = request
+            .into_body()
+            .collect()
+            .await
+            .map_err(std::io::Error::other)?
+            .to_bytes();
         let answer = if is_trial {
             self.state().ok_or(std::io::ErrorKind::ConnectionReset)?;
             super::validate_config(&body)
@@ -263,21 +268,27 @@ impl SimulatedAgent {
         &self,
         request: Request<Incoming>,
     ) -> Result<Response<Body>, std::io::Error> {
-        let body = request.into_body().collect().await;
-        let body = body.map_err(std::io::Error::other)?.to_bytes();
-        let (instance, request) = (self.instance(), serde_json::from_slice(&body).unwrap());
+        let body = request
+            .into_body()
+            .collect()
+            .await
+            .map_err(std::io::Error::other)?
+            .to_bytes();
+        let instance = self.instance();
+        let request = serde_json::from_slice(&body).unwrap();
         let call = self
             .crash_injector
             .before_call(|| format!("SQL {instance}"))
             .await;
         let (status, body) = {
             let sql = &mut self.simulation.lock().unwrap().sql;
-            match sql.is_outdated {
-                true => (404, Vec::new()),
-                false => (
+            if sql.is_outdated {
+                (404, Vec::new())
+            } else {
+                (
                     200,
                     serde_json::to_vec(&sql.handle(&instance, request)).unwrap(),
-                ),
+                )
             }
         };
         self.crash_injector.after_call(call).await;

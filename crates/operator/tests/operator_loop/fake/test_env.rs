@@ -385,9 +385,10 @@ fn sync_pod(
 ) -> PodTransition {
     // Tests run backup Pods themselves.
     if pod["metadata"]["labels"][manifests::backup::POD_LABEL].is_string() {
-        return match pod["metadata"]["deletionTimestamp"].is_null() {
-            true => PodTransition::Unchanged,
-            false => PodTransition::Terminated,
+        return if pod["metadata"]["deletionTimestamp"].is_null() {
+            PodTransition::Unchanged
+        } else {
+            PodTransition::Terminated
         };
     }
     let (cluster, _) = place.name.rsplit_once('-').unwrap();

@@ -125,7 +125,8 @@ impl Kubelet {
 
     async fn run_pods(self) {
         let pods = api::<Pod>(&self.client, None);
-        let (mut started, mut stopped) = (BTreeSet::new(), BTreeSet::new());
+        let mut started = BTreeSet::new();
+        let mut stopped = BTreeSet::new();
         let on_change = |pod: Summary| {
             let Some(instance) = instance_of(&pod) else {
                 return;
@@ -143,7 +144,8 @@ impl Kubelet {
     }
 
     async fn start_pod(self, pod: Summary, (index, ordinal): (u32, u32)) {
-        let (namespace, name) = (pod.namespace().unwrap_or_default(), pod.name_any());
+        let namespace = pod.namespace().unwrap_or_default();
+        let name = pod.name_any();
         let secrets: Api<Secret> = Api::namespaced(self.client.clone(), &namespace);
         let secret = names::tls_secret(label(&pod, labels::CLUSTER), ordinal);
         let Some(secret) = retry(&secret, || secrets.get(&secret)).await else {

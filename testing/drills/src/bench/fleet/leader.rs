@@ -18,7 +18,8 @@ pub(super) fn lease(harness: &TestHarness) -> Result<(Option<String>, i32), Flee
 }
 
 pub(super) fn scrape_leader(harness: &TestHarness) -> Option<String> {
-    let (pod, port) = (harness.leader().ok()?.name_any(), wire::layout::PROBE_PORT);
+    let pod = harness.leader().ok()?.name_any();
+    let port = wire::layout::PROBE_PORT;
     let path = format!("/api/v1/namespaces/{OPERATOR_NAMESPACE}/pods/{pod}:{port}/proxy/metrics");
     let request = http::Request::get(path).body(Vec::new()).ok()?;
     harness

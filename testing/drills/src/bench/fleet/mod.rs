@@ -44,41 +44,28 @@ pub struct FleetOptions {
 /// A setup error or a failed check.
 #[derive(Debug, thiserror::Error)]
 pub enum FleetError {
-    /// Creating the probe or measuring its failover failed.
     #[error(transparent)]
     Demo(#[from] DemoError),
-    /// A harness operation failed or timed out.
     #[error(transparent)]
     Harness(#[from] HarnessError),
-    /// An operation on the local cluster failed.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
-    /// Building or loading the image failed.
     #[error(transparent)]
     Image(#[from] ImageError),
-    /// A command or file operation failed.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// The probe's writer failed.
     #[error(transparent)]
     Workload(#[from] WorkloadError),
-    /// The simulated agents did not start.
     #[error("failed to start the simulated agents")]
     Agents(#[source] std::io::Error),
-    /// The fleet stopped making progress.
     #[error("only {done} of {total} {what}, and no progress is being made")]
     Stalled {
-        /// What was counted.
         what: &'static str,
-        /// The count that was reached.
         done: usize,
-        /// The expected count.
         total: usize,
     },
-    /// A simulated cluster had two primaries.
     #[error("simulated cluster {0} had two writable instances")]
     TwoPrimaries(usize),
-    /// The probe's data does not match its acknowledged writes.
     #[error("the probe failed verification: {0:?}")]
     Verification(Box<DurabilityCheck>),
 }

@@ -113,13 +113,16 @@ impl<'a> Benchmark<'a> {
         self.report
             .section(&format!("{count} unschedulable clusters, being created"));
         let mut probe = Probe::start(self.harness, &self.kubelet)?;
-        let (shared, leader) = (SharedCpu::start(self.harness), self.leader_cpu()?);
-        let (client, started_at) = (self.harness.client(), Instant::now());
+        let shared = SharedCpu::start(self.harness);
+        let leader = self.leader_cpu()?;
+        let client = self.harness.client();
+        let started_at = Instant::now();
         let manifests = futures::stream::iter((0..count).map(objects::unschedulable_cluster));
         let create = move |manifest| apply::<MySQLCluster>(client.clone(), manifest);
         self.harness
             .spawn(manifests.for_each_concurrent(CONCURRENT_CREATES, create));
-        let (kubelet, total) = (self.kubelet.clone(), (count * INSTANCES) as usize);
+        let kubelet = self.kubelet.clone();
+        let total = (count * INSTANCES) as usize;
         let created = || kubelet.observed().unschedulable_pods.len();
         let mut failovers = Vec::new();
         while failovers.len() < FAILOVERS && created() < total {
@@ -169,8 +172,8 @@ impl<'a> Benchmark<'a> {
         let cpu = self.measure_rest()?;
         let added = cpu
             .zip(self.cpu_alone)
-            .map(|(cpu, alone)| (cpu - alone) / f64::from(count));
-        let added = added.map_or("–".to_owned(), |added| format!("{added:.3} %"));
+            .map(|(cpu, alone)| (cpu - alone) / f64::from(count))
+            .map_or("–".to_owned(), |added| format!("{added:.3} %"));
         self.report.row(
             "leader CPU per simulated cluster, above the probe alone",
             added,
@@ -182,7 +185,8 @@ impl<'a> Benchmark<'a> {
 
     /// Creates the simulated clusters, unless they are already Healthy.
     fn provision(&mut self) -> Result<(), FleetError> {
-        let (kubelet, count) = (self.kubelet.clone(), self.options.clusters);
+        let kubelet = self.kubelet.clone();
+        let count = self.options.clusters;
         let healthy = kubelet.observed().healthy.clone();
         let mut missing = (0..count)
             .filter(|index| !healthy.contains(index))
@@ -192,8 +196,11 @@ impl<'a> Benchmark<'a> {
         }
         self.report
             .section(&format!("{count} simulated clusters, being created"));
-        let (shared, leader) = (SharedCpu::start(self.harness), self.leader_cpu()?);
-        let (harness, started_at, mut created) = (self.harness, Instant::now(), healthy.len());
+        let shared = SharedCpu::start(self.harness);
+        let leader = self.leader_cpu()?;
+        let harness = self.harness;
+        let started_at = Instant::now();
+        let mut created = healthy.len();
         self.wait_for("simulated clusters are Healthy", count as usize, || {
             let healthy = kubelet.observed().healthy.len();
             // One per poll, so that the clusters do not all take the same step at once.
@@ -220,8 +227,9 @@ impl<'a> Benchmark<'a> {
     ) -> Result<(Option<f64>, Option<Duration>), FleetError> {
         let mut probe = Probe::start(self.harness, &self.kubelet)?;
         let cpu = self.measure_rest()?;
-        let failovers = (0..FAILOVERS).map(|_| probe.fail_over(&mut self.terminal, || ()));
-        let failovers = failovers.collect::<Result<Vec<_>, _>>()?;
+        let failovers = (0..FAILOVERS)
+            .map(|_| probe.fail_over(&mut self.terminal, || ()))
+            .collect::<Result<Vec<_>, _>>()?;
         let gap = self.report.failovers(&failovers, self.gap_alone);
         probe.verify(&mut self.terminal)?;
         Ok((cpu, gap))
@@ -230,12 +238,11 @@ impl<'a> Benchmark<'a> {
     /// Returns the leader's CPU percentage.
     fn measure_rest(&mut self) -> Result<Option<f64>, FleetError> {
         self.settle()?;
-        let (pid, shared) = (
-            usage::leader_pid(self.harness)?,
-            SharedCpu::start(self.harness),
-        );
+        let pid = usage::leader_pid(self.harness)?;
+        let shared = SharedCpu::start(self.harness);
         let position = self.harness.cluster.audit_log().position()?;
-        let (leader, started_at) = (CpuMeter::start(pid), Instant::now());
+        let leader = CpuMeter::start(pid);
+        let started_at = Instant::now();
         sleep(SAMPLE_PERIOD);
         let cpu = self.report_cpu(&leader, &shared);
         let requests = usage::operator_requests(self.harness, position)?;
@@ -260,13 +267,12 @@ impl<'a> Benchmark<'a> {
     fn change_leader(&mut self) -> Result<(), FleetError> {
         self.report
             .section("Leader killed, with simulated clusters");
-        let (harness, kubelet) = (self.harness, self.kubelet.clone());
+        let harness = self.harness;
+        let kubelet = self.kubelet.clone();
         let count = self.options.clusters as usize;
         let (former_holder, _) = lease(harness)?;
-        let (position, shared) = (
-            harness.cluster.audit_log().position()?,
-            SharedCpu::start(harness),
-        );
+        let position = harness.cluster.audit_log().position()?;
+        let shared = SharedCpu::start(harness);
         let killed_at = Instant::now();
         let elapsed = || seconds(Some(killed_at.elapsed()));
         harness.kill_operator()?;
@@ -277,7 +283,8 @@ impl<'a> Benchmark<'a> {
         })?;
         self.report
             .row("time until a new leader holds the Lease", elapsed());
-        let (leader, agents) = (self.leader_cpu()?, count * INSTANCES as usize);
+        let leader = self.leader_cpu()?;
+        let agents = count * INSTANCES as usize;
         self.wait_for("agents are connected", agents, || {
             watched_since(&kubelet, killed_at)
         })?;
@@ -300,13 +307,15 @@ impl<'a> Benchmark<'a> {
     }
 
     fn fail_primaries(&mut self, probe: &mut Probe<'_>) -> Result<(), FleetError> {
-        let (kubelet, count) = (self.kubelet.clone(), self.options.clusters);
+        let kubelet = self.kubelet.clone();
+        let count = self.options.clusters;
         let total = (count as usize * FAILED_PRIMARIES_PERCENT).div_ceil(100);
         self.report.section(&format!(
             "{total} simulated primaries and the probe's fail at once"
         ));
         let lease_before = lease(self.harness)?;
-        let (shared, leader) = (SharedCpu::start(self.harness), self.leader_cpu()?);
+        let shared = SharedCpu::start(self.harness);
+        let leader = self.leader_cpu()?;
         let mut failures = Vec::new();
         let failover = probe.fail_over(&mut self.terminal, || {
             let kill = |index| {
@@ -413,7 +422,8 @@ impl<'a> Benchmark<'a> {
         total: usize,
         mut count: impl FnMut() -> usize,
     ) -> Result<(), FleetError> {
-        let (mut highest, mut progress_at) = (0, Instant::now());
+        let mut highest = 0;
+        let mut progress_at = Instant::now();
         loop {
             let done = count();
             if done >= total {

@@ -38,7 +38,8 @@ pub(super) struct Failover {
 
 impl<'a> Probe<'a> {
     pub(super) fn start(harness: &'a TestHarness, kubelet: &Kubelet) -> Result<Self, FleetError> {
-        let (name, table) = (demo_cluster_name(), format!("writes_{}", wall_micros()));
+        let name = demo_cluster_name();
+        let table = format!("writes_{}", wall_micros());
         let arguments = RunArguments {
             target: harness.primary_target(&name, &table)?,
             record: project_root().join("target/fleet/writes.jsonl"),
@@ -61,8 +62,10 @@ impl<'a> Probe<'a> {
         terminal: &mut Terminal,
         mut after_kill: impl FnMut(),
     ) -> Result<Failover, FleetError> {
-        let (harness, namespace) = (self.harness, demo_cluster_name().namespace);
-        let (mut killed_at, mut killed_micros) = (Instant::now(), 0);
+        let harness = self.harness;
+        let namespace = demo_cluster_name().namespace;
+        let mut killed_at = Instant::now();
+        let mut killed_micros = 0;
         let fault = Fault::KillMysqld;
         self.steps
             .measure(&fault, &mut self.writer, terminal, |primary| {

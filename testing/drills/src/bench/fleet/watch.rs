@@ -116,7 +116,8 @@ pub(super) async fn apply<K: Resource<DynamicType = ()>>(client: Client, manifes
     let metadata = &manifest["metadata"];
     let api = api::<K>(&client, metadata["namespace"].as_str());
     let name = metadata["name"].as_str().unwrap_or_default();
-    let (parameters, patch) = (PatchParams::apply("fleet"), Patch::Apply(&manifest));
+    let parameters = PatchParams::apply("fleet");
+    let patch = Patch::Apply(&manifest);
     retry(name, || api.patch(name, &parameters, &patch)).await;
 }
 

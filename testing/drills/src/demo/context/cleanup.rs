@@ -50,9 +50,10 @@ pub(super) fn delete_all(run: &Run<'_>, installation: Installation) -> Result<()
     loop {
         let remaining = match run.harness.block_on(delete_once(run, installation)) {
             Ok(Remaining { deleting, kept }) if deleting.is_empty() => {
-                match kept.is_empty() {
-                    true => print("deleted everything that the demo created"),
-                    false => print(&format!("cleaned up, except for: {}", kept.join(", "))),
+                if kept.is_empty() {
+                    print("deleted everything that the demo created");
+                } else {
+                    print(&format!("cleaned up, except for: {}", kept.join(", ")));
                 }
                 return Ok(());
             }

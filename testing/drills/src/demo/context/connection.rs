@@ -55,15 +55,17 @@ pub(super) fn handle_signals(harness: &TestHarness<ExistingCluster>) -> Result<(
         SignalKind::terminate(),
         SignalKind::hangup(),
     ] {
-        let signals = harness.block_on(async { signal(kind) });
-        let mut signals = signals.map_err(ContextError::Signals)?;
+        let mut signals = harness
+            .block_on(async { signal(kind) })
+            .map_err(ContextError::Signals)?;
         let interrupts = Arc::clone(&harness.cluster.interrupts);
         harness.spawn(async move {
             while signals.recv().await.is_some() {
                 // Closing a terminal can send SIGHUP twice, and `timeout` sends SIGTERM twice.
-                match kind == SignalKind::interrupt() {
-                    true => interrupts.fetch_add(1, Ordering::Relaxed),
-                    false => interrupts.fetch_max(1, Ordering::Relaxed),
+                if kind == SignalKind::interrupt() {
+                    interrupts.fetch_add(1, Ordering::Relaxed)
+                } else {
+                    interrupts.fetch_max(1, Ordering::Relaxed)
                 };
             }
         });

@@ -167,8 +167,8 @@ pub(super) fn kill_mysqld(run: &Run<'_>, pod: &str) -> Result<(), HarnessError> 
                 .await
                 .ok()
                 .flatten())
-        })?;
-    let status = status.unwrap_or_default();
+        })?
+        .unwrap_or_default();
     if status.status.as_deref() == Some("Success") {
         return Ok(());
     }

@@ -124,8 +124,9 @@ fn require(run: &Run<'_>, permissions: &[Permission]) -> Result<(), DemoError> {
             }
         }
     }
-    match missing.is_empty() {
-        true => Ok(()),
-        false => Err(ContextError::Forbidden(missing).into()),
+    if missing.is_empty() {
+        Ok(())
+    } else {
+        Err(ContextError::Forbidden(missing).into())
     }
 }

@@ -43,7 +43,8 @@ struct Report {
 
 impl<'a> WriterPod<'a> {
     pub(super) fn start(run: &'a Run<'a>, terminal: &mut Terminal) -> Result<Self, HarnessError> {
-        let (namespace, cluster) = (&run.name.namespace, &run.name.name);
+        let namespace = &run.name.namespace;
+        let cluster = &run.name.name;
         let instances = run.harness.pods(&run.name)?;
         let instances: Vec<_> = instances.iter().map(ResourceExt::name_any).collect();
         let domain = format!("{}.{namespace}.svc", names::headless_service(cluster));

@@ -105,14 +105,16 @@ impl LogCollector {
         for line in whole.lines() {
             // "<time> stdout F <what was written>"; P: it goes on.
             let mut words = line.splitn(4, ' ').skip(2);
-            let (tag, said) = (words.next(), words.next().unwrap_or_default());
+            let tag = words.next();
+            let said = words.next().unwrap_or_default();
             state.partial_line.push_str(said);
             if tag == Some("P") {
                 continue;
             }
             let line = std::mem::take(&mut state.partial_line);
-            let line = serde_json::from_str::<OperatorLogLine>(&line).ok();
-            let line = line.filter(|line| is_relevant(line, &self.of));
+            let line = serde_json::from_str::<OperatorLogLine>(&line)
+                .ok()
+                .filter(|line| is_relevant(line, &self.of));
             self.collected
                 .extend(line.filter(|line| line.at_micros() >= self.since_micros));
         }

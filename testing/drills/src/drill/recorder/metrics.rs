@@ -86,8 +86,9 @@ impl MetricChanges {
 /// Whether a series has this name and this label.
 fn series_matches(series: &str, name: &str, (label, value): (&str, &str)) -> bool {
     let label = format!("{label}=\"{value}\"");
-    let labels = series.strip_prefix(name);
-    let labels = labels.and_then(|rest| rest.strip_prefix('{')?.strip_suffix('}'));
+    let labels = series
+        .strip_prefix(name)
+        .and_then(|rest| rest.strip_prefix('{')?.strip_suffix('}'));
     labels.is_some_and(|labels| labels.split(',').any(|one| one == label))
 }
 
@@ -117,8 +118,9 @@ fn pod_and_container_id(pod: &Pod) -> Option<(String, String)> {
 async fn scrape_pod(client: &Client, pod: &str) -> Result<String, kube::Error> {
     let path =
         format!("/api/v1/namespaces/{OPERATOR_NAMESPACE}/pods/{pod}:{PROBE_PORT}/proxy/metrics");
-    let request = http::Request::get(path).body(Vec::new());
-    let request = request.map_err(|error| kube::Error::Service(Box::new(error)))?;
+    let request = http::Request::get(path)
+        .body(Vec::new())
+        .map_err(|error| kube::Error::Service(Box::new(error)))?;
     client.request_text(request).await
 }
 

@@ -135,7 +135,8 @@ async fn poll_loop(client: Client, of: MysqlClusterName, passing: Arc<Mutex<Poll
 
 async fn poll_once(client: &Client, of: &MysqlClusterName, passing: &Arc<Mutex<PolledSignals>>) {
     let answers = MetricChanges::scrape_operators(client).await;
-    let (of, passing) = (of.clone(), passing.clone());
+    let of = of.clone();
+    let passing = passing.clone();
     let read = move || {
         let mut passing = passing.lock().unwrap_or_else(PoisonError::into_inner);
         passing.counts.record(&of, &answers);

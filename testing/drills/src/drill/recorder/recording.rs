@@ -92,8 +92,11 @@ impl SignalRecording {
         });
         let mut told = self.event_log_lines().map(OperatorLogLine::at_micros);
         let event = told.find(|at| *at >= first);
-        let word = status.map(|version| version.at_micros).into_iter();
-        let word = word.chain(event).min()?;
+        let word = status
+            .map(|version| version.at_micros)
+            .into_iter()
+            .chain(event)
+            .min()?;
         let before = self.fault_times.iter().rfind(|struck| **struck <= word);
         let struck = before.copied().unwrap_or(first);
         let led = total(&intersect(&self.leader_spans(), &[(struck, word)]));
@@ -110,7 +113,8 @@ impl SignalRecording {
             lines.push((version.at_micros, format_status(version)));
         }
         for line in &self.lines {
-            let (message, situation) = (&line.message, line.situation.as_deref());
+            let message = &line.message;
+            let situation = line.situation.as_deref();
             let reason = line.reason.as_deref().unwrap_or_default();
             let note = line.note.as_deref().unwrap_or_default();
             let words = match message.as_str() {
@@ -136,8 +140,11 @@ impl SignalRecording {
 
 fn format_status(version: &StatusVersion) -> String {
     let snapshot = &version.snapshot;
-    let conditions = snapshot.resource.status.iter().flat_map(|s| &s.conditions);
-    let conditions: Vec<String> = conditions
+    let conditions: Vec<String> = snapshot
+        .resource
+        .status
+        .iter()
+        .flat_map(|s| &s.conditions)
         .map(|one| format!("{}={}/{}", one.type_, one.status, one.reason))
         .collect();
     format!("status {}: {}", snapshot.summary(), conditions.join(" "))
@@ -145,8 +152,10 @@ fn format_status(version: &StatusVersion) -> String {
 
 /// When the event last occurred, plus a second because Kubernetes may truncate timestamps.
 pub(in crate::drill) fn last_observed_micros(event: &Event) -> u64 {
-    let series = event.series.as_ref();
-    let series = series.and_then(|series| series.last_observed_time.as_ref());
+    let series = event
+        .series
+        .as_ref()
+        .and_then(|series| series.last_observed_time.as_ref());
     let times = [
         series.map(|time| time.0),
         event.event_time.as_ref().map(|time| time.0),

@@ -6,7 +6,8 @@ pub(super) type Span = (u64, u64);
 /// Intersects two sorted lists of disjoint spans.
 pub(super) fn intersect(one: &[Span], other: &[Span]) -> Vec<Span> {
     let common = |(from, until): &Span| {
-        let (from, until) = (*from, *until);
+        let from = *from;
+        let until = *until;
         let parts = other
             .iter()
             .map(move |(a, b)| (from.max(*a), until.min(*b)));

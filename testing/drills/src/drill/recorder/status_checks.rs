@@ -98,7 +98,8 @@ pub(in crate::drill) fn check_kstatus(recording: &SignalRecording, answer: &str)
         .filter_map(|line| serde_json::from_str(line).ok())
         .collect();
     if judged.len() != recording.versions.len() {
-        let (versions, judged) = (recording.versions.len(), judged.len());
+        let versions = recording.versions.len();
+        let judged = judged.len();
         return vec![format!("kstatus evaluated {judged} of {versions} versions")];
     }
     let pairs = recording.versions.iter().zip(&judged);
@@ -108,8 +109,9 @@ pub(in crate::drill) fn check_kstatus(recording: &SignalRecording, answer: &str)
     differ
         .map(
             |(StatusVersion { snapshot, .. }, KstatusResult { status, message })| {
-                let ready = snapshot.condition("Ready");
-                let ready = ready.map_or("absent", |ready| ready.status.as_str());
+                let ready = snapshot
+                    .condition("Ready")
+                    .map_or("absent", |ready| ready.status.as_str());
                 format!(
                     "kstatus reports {status} ({message}), but Ready is {ready}: {}",
                     snapshot.summary()

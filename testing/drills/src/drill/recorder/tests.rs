@@ -30,7 +30,8 @@ pub(super) fn parse_recording(script: &str) -> SignalRecording {
         let mut words = line.trim().splitn(3, ' ');
         let second: f64 = words.next().unwrap().parse().unwrap();
         let second = std::time::Duration::from_secs_f64(second);
-        let (what, rest) = (words.next().unwrap(), words.next().unwrap_or_default());
+        let what = words.next().unwrap();
+        let rest = words.next().unwrap_or_default();
         let at_micros = u64::try_from(second.as_micros()).unwrap();
         match what {
             "broken" => recording.fault_times.push(at_micros),

@@ -23,12 +23,14 @@ pub(crate) fn slow_fsync(drill: &mut DrillContext<'_>) -> ScriptResult {
             .contains("The fsync latency of PVC")
     })?;
     drill.hold_fault(2 * LONGER_THAN_DETECTION_TIMEOUT);
-    let (before, now) = (drill.initial.epoch(), drill.snapshot()?.epoch());
-    match before == now {
-        true => Ok(()),
-        false => Err(DrillError::Assertion(
+    let before = drill.initial.epoch();
+    let now = drill.snapshot()?.epoch();
+    if before == now {
+        Ok(())
+    } else {
+        Err(DrillError::Assertion(
             "a slow disk caused an unexpected failover".to_owned(),
-        )),
+        ))
     }
 }
 

@@ -42,11 +42,12 @@ pub(crate) fn api_server_down(drill: &mut DrillContext<'_>) -> ScriptResult {
     drill.hold_fault(Duration::from_secs(30));
     let good = drill.has_recent_writes()?;
     drill.undo_faults()?;
-    match good {
-        true => Ok(()),
-        false => Err(DrillError::Assertion(
+    if good {
+        Ok(())
+    } else {
+        Err(DrillError::Assertion(
             "writes stopped while the API server was down".to_owned(),
-        )),
+        ))
     }
 }
 
@@ -78,9 +79,10 @@ pub(crate) fn secrets_deleted(drill: &mut DrillContext<'_>) -> ScriptResult {
     drill.wait_for_event("ObjectCreated")?;
     drill.hold_fault(LONGER_THAN_DETECTION_TIMEOUT);
     drill.wait_for_writes()?;
-    match uids(drill)? == before {
-        true => Ok(()),
-        false => Err(DrillError::Assertion("Pods were recreated".to_owned())),
+    if uids(drill)? == before {
+        Ok(())
+    } else {
+        Err(DrillError::Assertion("Pods were recreated".to_owned()))
     }
 }
 
@@ -103,7 +105,8 @@ pub(crate) fn children_deleted(drill: &mut DrillContext<'_>) -> ScriptResult {
 
 /// Updates the resource continuously during a failover, so that HA record writes conflict.
 pub(crate) fn conflict_storm(drill: &mut DrillContext<'_>) -> ScriptResult {
-    let (primary, name) = (drill.primary()?, drill.name.clone());
+    let primary = drill.primary()?;
+    let name = drill.name.clone();
     let cluster = &drill.harness.cluster;
     let storms = AtomicBool::new(true);
     let result = std::thread::scope(|scope| {

@@ -80,12 +80,14 @@ pub(crate) fn cut_operator(drill: &mut DrillContext<'_>) -> ScriptResult {
     })?;
     drill.hold_fault(LONGER_THAN_DETECTION_TIMEOUT);
     drill.wait_for_writes()?;
-    let (before, now) = (drill.initial.epoch(), drill.snapshot()?.epoch());
-    match before == now {
-        true => Ok(()),
-        false => Err(DrillError::Assertion(format!(
+    let before = drill.initial.epoch();
+    let now = drill.snapshot()?.epoch();
+    if before == now {
+        Ok(())
+    } else {
+        Err(DrillError::Assertion(format!(
             "the primary was changed (epoch {before} to {now}) although only the operator was cut off"
-        ))),
+        )))
     }
 }
 
@@ -139,11 +141,12 @@ pub(crate) fn shutdown_with_waiters(drill: &mut DrillContext<'_>) -> ScriptResul
         snapshot.primary().is_some()
     })?;
     let now = snapshot.primary().unwrap_or_default();
-    match primary == now {
-        true => Ok(()),
-        false => Err(DrillError::Assertion(format!(
+    if primary == now {
+        Ok(())
+    } else {
+        Err(DrillError::Assertion(format!(
             "{now} became primary although the shutdown of {primary} may have answered OK to waiting clients"
-        ))),
+        )))
     }
 }
 
@@ -165,13 +168,15 @@ pub(crate) fn max_connections(drill: &mut DrillContext<'_>) -> ScriptResult {
     let mut admin = drill.admin(&primary)?;
     admin.run("SET GLOBAL max_connections=5")?;
     drill.hold_fault(LONGER_THAN_DETECTION_TIMEOUT);
-    let (before, now) = (drill.initial.epoch(), drill.snapshot()?.epoch());
+    let before = drill.initial.epoch();
+    let now = drill.snapshot()?.epoch();
     admin.run("SET GLOBAL max_connections=151")?;
-    match before == now {
-        true => Ok(()),
-        false => Err(DrillError::Assertion(
+    if before == now {
+        Ok(())
+    } else {
+        Err(DrillError::Assertion(
             "connection exhaustion caused an unexpected failover".to_owned(),
-        )),
+        ))
     }
 }
 

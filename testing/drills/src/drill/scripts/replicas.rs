@@ -19,7 +19,8 @@ const TORN_BYTES: u64 = 37;
 
 /// Kills a replica with unapplied relay logs, then the primary.
 pub(crate) fn backlog_then_primary(drill: &mut DrillContext<'_>) -> ScriptResult {
-    let (primary, replicas) = (drill.primary()?, drill.replicas()?);
+    let primary = drill.primary()?;
+    let replicas = drill.replicas()?;
     // Its applier waits for the lock; its receiver goes on.
     let mut locks = Vec::new();
     for replica in &replicas {
@@ -38,7 +39,8 @@ pub(crate) fn backlog_then_primary(drill: &mut DrillContext<'_>) -> ScriptResult
 
 /// Kills the primary while one replica's node is down.
 pub(crate) fn one_down_then_primary(drill: &mut DrillContext<'_>) -> ScriptResult {
-    let (primary, replica) = (drill.primary()?, drill.replica()?);
+    let primary = drill.primary()?;
+    let replica = drill.replica()?;
     let node = drill.node_of(&replica)?;
     drill.crash_node(&node)?;
     drill.wait_for_status("the failure to be reported", |snapshot| {
@@ -138,7 +140,8 @@ pub(crate) fn relay_log_damaged_at_boot(drill: &mut DrillContext<'_>) -> ScriptR
 
 /// Partitions a replica for longer than MySQL's default reconnect attempts last (fact 20).
 pub(crate) fn long_partition(drill: &mut DrillContext<'_>) -> ScriptResult {
-    let (primary, replica) = (drill.primary()?, drill.replica()?);
+    let primary = drill.primary()?;
+    let replica = drill.replica()?;
     drill.partition_pods(&primary, &replica)?;
     drill.wait_for_status("the failure to be reported", |snapshot| {
         !snapshot.is_condition_true("Healthy")

@@ -37,11 +37,12 @@ pub(crate) fn operator_with_stale_cache(drill: &mut DrillContext<'_>) -> ScriptR
     drill.check_deletions(began, &StalenessReport::default())?;
     // They go with the operators that speak through the proxy.
     logs.scan(drill.harness)?;
-    match logs.errors().is_empty() {
-        true => Ok(()),
-        false => Err(DrillError::LogErrors(
+    if logs.errors().is_empty() {
+        Ok(())
+    } else {
+        Err(DrillError::LogErrors(
             logs.errors().iter().cloned().collect(),
-        )),
+        ))
     }
 }
 
@@ -67,7 +68,8 @@ fn run_stale_leader(
     stale: &OperatorPod,
     recreated: &RecreatedInstance,
 ) -> ScriptResult {
-    let (claims, clones) = (drill.pvcs()?, drill.event_versions("InstanceCloning")?);
+    let claims = drill.pvcs()?;
+    let clones = drill.event_versions("InstanceCloning")?;
     let began = drill.harness.cluster.audit_log().position()?;
     // By its own word it may soon be anybody.
     let primary = drill.primary()?;
@@ -120,11 +122,12 @@ fn elect_stale_operator(
     }
     drill.wait_for_writes()?;
     let now = drill.snapshot()?.epoch();
-    match before == now {
-        true => Ok(()),
-        false => Err(DrillError::Assertion(format!(
+    if before == now {
+        Ok(())
+    } else {
+        Err(DrillError::Assertion(format!(
             "a stale cache caused a change of primary (epoch {before} to {now})"
-        ))),
+        )))
     }
 }
 

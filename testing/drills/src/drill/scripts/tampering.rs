@@ -27,7 +27,8 @@ pub(crate) fn semi_sync_off(drill: &mut DrillContext<'_>) -> ScriptResult {
 /// Changes durability variables on the primary and a replica. Waits for the event because the
 /// condition is too short-lived to poll.
 pub(crate) fn settings_drift(drill: &mut DrillContext<'_>) -> ScriptResult {
-    let (primary, replica) = (drill.primary()?, drill.replica()?);
+    let primary = drill.primary()?;
+    let replica = drill.replica()?;
     drill.admin(&primary)?.run("SET GLOBAL sync_binlog=0")?;
     drill.admin(&replica)?.run("SET PERSIST sync_relay_log=7")?;
     drill.wait_for_event("SettingPutBack")?;

@@ -66,14 +66,17 @@ fn one_command_adopts_recreated_objects() {
     let cluster = healthy_cluster("recreated", &spec);
     let history = write_test_data(&cluster);
     let credentials = || ["secret/shop-ca", "secret/shop-app"].map(|it| cluster.field(it, "/data"));
-    let (former_uid, former_credentials) = (cluster.uid(), credentials());
+    let former_uid = cluster.uid();
+    let former_credentials = credentials();
     let mut names = cluster.children();
     names.retain(|name| !name.starts_with("endpointslice"));
     // Velero creates Pods after the objects that they mount, and custom resources last.
     names.sort_by_key(|name| name.starts_with("pod/"));
     names.push("mysqlcluster/shop".to_owned());
-    let copies = names.iter().map(|name| portable_copy(&cluster, name));
-    let copies: Vec<Value> = copies.collect();
+    let copies: Vec<Value> = names
+        .iter()
+        .map(|name| portable_copy(&cluster, name))
+        .collect();
 
     cluster.delete();
     cluster.assert_no_leftovers(&former_uid, true);

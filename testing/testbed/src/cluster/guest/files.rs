@@ -58,7 +58,8 @@ fn kernel_package() -> Result<String, ClusterError> {
 /// Creates a sparse ext4 image in `folder` with xtask and one node's container images.
 pub(super) fn root_disk(folder: &Path, progress: &Progress) -> Result<PathBuf, ClusterError> {
     let programs = local_kube(progress)?;
-    let (tree, disk) = (folder.join("tree"), folder.join("disk.img"));
+    let tree = folder.join("tree");
+    let disk = folder.join("disk.img");
     remove_folder(&tree)?;
     remove_file(&disk)?;
     unpack_images(&programs, progress)?.copy_to(&tree.join("images"))?;

@@ -25,9 +25,10 @@ pub(super) fn run(
     timeout_minutes: u32,
     progress: &Progress,
 ) -> Result<(), ClusterError> {
-    let (mode, options) = match has_kvm() {
-        true => ("KVM", KVM),
-        false => ("software emulation", EMULATION),
+    let (mode, options) = if has_kvm() {
+        ("KVM", KVM)
+    } else {
+        ("software emulation", EMULATION)
     };
     progress.step(&format!("booting the guest with {mode}"));
     let mut qemu = start(command(kernel, disk, console).args(options.split(' ')))?;

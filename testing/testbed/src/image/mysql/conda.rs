@@ -54,11 +54,9 @@ impl CondaImage {
         let work = layer.with_extension("work");
         remove_folder(&work)?;
         create_folder(&work)?;
-        let (script, extracted, root) = (
-            work.join("conda-root.sh"),
-            work.join("debian"),
-            work.join("root"),
-        );
+        let script = work.join("conda-root.sh");
+        let extracted = work.join("debian");
+        let root = work.join("root");
         debian::extract(DEBIAN_SUITE, "libnss-myhostname,tzdata", &extracted)?;
         write(&script, SCRIPT)?;
         run(Command::new("bash")

@@ -111,7 +111,8 @@ impl MysqlImage {
     }
 
     fn version_warning(self, version: &str) -> Option<String> {
-        let (series, reference) = (self.series(), self.reference());
+        let series = self.series();
+        let reference = self.reference();
         (!version.starts_with(&format!("{series}."))).then(|| {
             format!(
                 "warning: {reference} contains MySQL {version}, because no MySQL {series} package \

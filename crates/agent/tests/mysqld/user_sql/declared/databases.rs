@@ -105,7 +105,8 @@ async fn manages_only_its_own_or_adopted_databases() {
 async fn init_sql_runs_once_and_only_in_its_database() {
     let settings = ["slow_query_log=ON", "long_query_time=0.2"];
     let cluster = Cluster::start_writable_with(1, &settings).await;
-    let (resource, database) = (Resource::new(&cluster, AWKWARD), quote::identifier(AWKWARD));
+    let resource = Resource::new(&cluster, AWKWARD);
+    let database = quote::identifier(AWKWARD);
     let script = "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v TEXT); SELECT 1;
         CREATE TRIGGER up BEFORE INSERT ON t FOR EACH ROW BEGIN SET NEW.v = UPPER(NEW.v); END;
         START TRANSACTION; INSERT INTO t (v) VALUES ('ü;'); -- no COMMIT\n";

@@ -54,7 +54,8 @@ async fn grants(cluster: &Cluster, instance: usize, user: &str) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn awkward_names_stay_data_and_survive_a_change_of_primary() {
     let cluster = Cluster::start_writable(2).await;
-    let (name, similar) = (quote::identifier(AWKWARD), "`o'n\"e``_anything-ü日`");
+    let name = quote::identifier(AWKWARD);
+    let similar = "`o'n\"e``_anything-ü日`";
     let setup = format!(
         "CREATE DATABASE {name}; CREATE DATABASE {similar}; CREATE DATABASE `o'n\"e``\\xyü日`; \
          CREATE TABLE shop.{name} (id INT PRIMARY KEY)"
@@ -83,7 +84,8 @@ async fn awkward_names_stay_data_and_survive_a_change_of_primary() {
     let before = grants(&cluster, 0, AWKWARD).await;
 
     switch_over(&cluster, 0, 1).await;
-    let (resource, primary) = (resource.on(1), &cluster.instances[1]);
+    let resource = resource.on(1);
+    let primary = &cluster.instances[1];
     let again = resource.send_without_write(ensure(&desired)).await;
     assert_eq!(again, applied(false));
     assert_eq!(grants(&cluster, 1, AWKWARD).await, before);
@@ -254,13 +256,15 @@ async fn changes_a_foreign_account_only_after_adoption() {
 async fn rotation_under_reconnects_fails_no_login() {
     const ROTATIONS: u32 = 10;
     let cluster = Cluster::start_writable(2).await;
-    let (resource, primary) = (Resource::new(&cluster, "web"), &cluster.instances[0]);
+    let resource = Resource::new(&cluster, "web");
+    let primary = &cluster.instances[0];
     assert_eq!(
         resource.send(ensure(&user("password-0"))).await,
         applied(false)
     );
     let published = Mutex::new("password-0".to_owned());
-    let (logins, is_done) = ([const { AtomicU32::new(0) }; 4], AtomicBool::new(false));
+    let logins = [const { AtomicU32::new(0) }; 4];
+    let is_done = AtomicBool::new(false);
     let reconnect = async |count: &AtomicU32| {
         while !is_done.load(SeqCst) {
             let password = published.lock().unwrap().clone();
@@ -283,10 +287,8 @@ async fn rotation_under_reconnects_fails_no_login() {
     };
     let rotate = async {
         for rotation in 1..=ROTATIONS {
-            let (old, new) = (
-                format!("password-{}", rotation - 1),
-                format!("password-{rotation}"),
-            );
+            let old = format!("password-{}", rotation - 1);
+            let new = format!("password-{rotation}");
             let mut desired = user(&new);
             desired.published_password = Some(Sensitive(old.clone()));
             assert_eq!(resource.send(ensure(&desired)).await, applied(true));
@@ -332,7 +334,8 @@ async fn postpones_writes_that_would_block_logins() {
     let replicas = "SELECT variable_value FROM performance_schema.global_status \
          WHERE variable_name = 'Rpl_semi_sync_source_clients'";
     wait_for_rows(&mut admin(&cluster, 0).await, replicas, &["0"]).await;
-    let (resource, desired) = (Resource::new(&cluster, "web"), user("secret"));
+    let resource = Resource::new(&cluster, "web");
+    let desired = user("secret");
     let message = "not enough semi-sync replicas are connected".to_owned();
     let response = resource.send_without_write(ensure(&desired)).await;
     assert_eq!(response, Response::Postponed { message });

@@ -131,15 +131,19 @@ pub(crate) async fn delete_pvc(
     if pvc.metadata.deletion_timestamp.is_some() {
         return Ok(ActionOutcome::Unchanged);
     }
-    let reason = pvc.annotations().get(labels::KEPT_BECAUSE);
-    let reason = reason.map(|reason| RetentionReason::parse(reason));
+    let reason = pvc
+        .annotations()
+        .get(labels::KEPT_BECAUSE)
+        .map(|reason| RetentionReason::parse(reason));
     if matches!(reason, Some(RetentionReason::Other(_))) {
         return Ok(ActionOutcome::Unchanged); // A user edited the annotation to keep the PVC.
     }
     // Check every Pod in the namespace: a user may have mounted the PVC to inspect it.
     let pods: Api<Pod> = namespaced_api(ctx);
-    let pods = pods.list(&ListParams::default()).await;
-    let pods = pods.map_err(ActionError::PvcRequest)?;
+    let pods = pods
+        .list(&ListParams::default())
+        .await
+        .map_err(ActionError::PvcRequest)?;
     if pods.iter().any(|pod| mounts_pvc(pod, &pvc.name_any())) {
         return Err(ActionError::PvcInUse);
     }
@@ -162,8 +166,11 @@ pub(crate) async fn check_no_newly_terminating_pvc(
     ordinal: Ordinal,
     pod: &Pod,
 ) -> Result<(), ActionError> {
-    let seen = ctx.observed.instances.get(&ordinal);
-    let seen = seen.and_then(|instance| instance.pvc.present());
+    let seen = ctx
+        .observed
+        .instances
+        .get(&ordinal)
+        .and_then(|instance| instance.pvc.present());
     if seen.is_some_and(|pvc| pvc.deleting) {
         return Ok(());
     }
@@ -185,9 +192,10 @@ async fn fetch_pvc(
     let Some(pvc) = api.get_opt(&name).await.map_err(ActionError::PvcRequest)? else {
         return Ok(None);
     };
-    match is_cluster_pvc(ctx.cluster, &pvc) && pvc.uid().as_deref() == Some(pvc_ref.uid) {
-        true => Ok(Some(pvc)),
-        false => Err(ActionError::ForeignPvc { name }),
+    if is_cluster_pvc(ctx.cluster, &pvc) && pvc.uid().as_deref() == Some(pvc_ref.uid) {
+        Ok(Some(pvc))
+    } else {
+        Err(ActionError::ForeignPvc { name })
     }
 }
 

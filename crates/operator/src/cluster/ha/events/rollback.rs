@@ -32,10 +32,9 @@ pub(super) fn reclone_message(observed: &Observed, ordinal: Ordinal, epoch: u64)
     else {
         return format!("Unacknowledged transactions of epoch {epoch} {outcome}.");
     };
-    match errant.is_empty() {
-        true => format!("Unacknowledged transactions of epoch {epoch} {outcome}: {reason}."),
-        false => {
-            format!("Unacknowledged transactions {errant} of epoch {epoch} {outcome}: {reason}.")
-        }
+    if errant.is_empty() {
+        format!("Unacknowledged transactions of epoch {epoch} {outcome}: {reason}.")
+    } else {
+        format!("Unacknowledged transactions {errant} of epoch {epoch} {outcome}: {reason}.")
     }
 }

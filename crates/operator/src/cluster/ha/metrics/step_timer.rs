@@ -71,10 +71,8 @@ mod tests {
                 duration: Duration::from_millis(milliseconds),
             })
         };
-        let (fencing, again) = (
-            transition(TransitionPhase::Fencing, 1),
-            transition(TransitionPhase::Fencing, 2),
-        );
+        let fencing = transition(TransitionPhase::Fencing, 1);
+        let again = transition(TransitionPhase::Fencing, 2);
         let promoting = transition(TransitionPhase::Promoting, 3);
         let mut steps = TransitionStepTimer::default();
         assert_eq!(steps.on_record_update(None, Some(&fencing), at(0)), None);

@@ -30,8 +30,10 @@ impl RoleLabelCache {
         role: Option<Role>,
         version: Option<&str>,
     ) {
-        let pod_uid = observed.instances.get(&ordinal);
-        let pod_uid = pod_uid.and_then(|instance| instance.pod.present());
+        let pod_uid = observed
+            .instances
+            .get(&ordinal)
+            .and_then(|instance| instance.pod.present());
         let version = version.and_then(|version| version.parse().ok());
         if let (Some(pod_uid), Some(version)) = (pod_uid, version) {
             let pod_uid = pod_uid.uid.clone();
@@ -48,8 +50,9 @@ impl RoleLabelCache {
 
     /// Returns the written role if the cached Pod predates it, otherwise the role in its labels.
     pub(crate) fn current_role(&self, ordinal: Ordinal, pod: &Pod) -> Option<Role> {
-        let version = pod.resource_version();
-        let version = version.and_then(|version| version.parse::<u64>().ok());
+        let version = pod
+            .resource_version()
+            .and_then(|version| version.parse::<u64>().ok());
         let is_newer = |written: &&WrittenRoleLabel| {
             pod.metadata.uid.as_deref() == Some(written.pod_uid.as_str())
                 && version.is_some_and(|version| version < written.version)

@@ -46,7 +46,8 @@ fn ordinal_and_generation(
     if !is_cluster_pvc(inputs.cluster, pvc) || pvc.metadata.deletion_timestamp.is_some() {
         return None;
     }
-    let (ordinal, generation) = (number(labels::ORDINAL)?, number(labels::GENERATION)?);
+    let ordinal = number(labels::ORDINAL)?;
+    let generation = number(labels::GENERATION)?;
     let name = names::pvc(&inputs.cluster.name_any(), ordinal, generation);
     (pvc.name_any() == name).then_some((Ordinal(ordinal), generation))
 }
@@ -68,10 +69,8 @@ fn is_needed_by_instance(
 /// Parses the PVC's retention annotations, if any. A user may have set only one of them.
 fn parse_retention(pvc: &PersistentVolumeClaim, now_seconds: u64) -> Option<RetentionMark> {
     let annotation = |key: &str| pvc.annotations().get(key).map(String::as_str);
-    let (since, reason) = (
-        annotation(labels::KEPT_SINCE),
-        annotation(labels::KEPT_BECAUSE),
-    );
+    let since = annotation(labels::KEPT_SINCE);
+    let reason = annotation(labels::KEPT_BECAUSE);
     since.or(reason)?;
     let since = since.unwrap_or_default();
     Some(RetentionMark {

@@ -157,8 +157,10 @@ impl HaReconciler {
         observed: &Observed,
         judgement: &Judgement,
     ) -> Vec<events::HaEvent> {
-        let refused = annotations::rejected_annotations(observed, judgement.situation);
-        let refused: BTreeSet<RejectedAnnotation> = refused.into_iter().collect();
+        let refused: BTreeSet<RejectedAnnotation> =
+            annotations::rejected_annotations(observed, judgement.situation)
+                .into_iter()
+                .collect();
         let previous = base.status.as_ref().and_then(|status| status.why.as_ref());
         let stored = previous.filter(|_| self.situation.is_none());
         let is_new = |rejection: &&RejectedAnnotation| {

@@ -8,8 +8,9 @@ pub(super) fn is_equivalent_message(first: &str, second: &str) -> bool {
 
 fn stable_tokens(message: &str) -> impl Iterator<Item = &str> {
     let is_separator = |letter: char| !letter.is_alphanumeric() && letter != '-' && letter != '.';
-    let words = message.split(is_separator);
-    let words = words.map(|word| word.trim_matches(['-', '.']));
+    let words = message
+        .split(is_separator)
+        .map(|word| word.trim_matches(['-', '.']));
     words.filter(|word| !word.is_empty() && !is_id(word) && !is_number(word))
 }
 

@@ -96,11 +96,11 @@ fn is_outdated_uri(stored: &str, generated: &str) -> bool {
     stored != generated && split_uri(generated).is_some_and(|(_, address, _)| points_to(address))
 }
 
-/// User and database of a URI.
 fn parse_user_and_database(uri: &str) -> Option<(String, String)> {
     let (account, _address, database) = split_uri(uri)?;
     let (user, _password) = account.split_once(':')?;
-    let (user, database) = (percent_decode(user)?, percent_decode(database)?);
+    let user = percent_decode(user)?;
+    let database = percent_decode(database)?;
     (!user.is_empty() && !database.is_empty()).then_some((user, database))
 }
 

@@ -68,7 +68,6 @@ pub(crate) async fn validate_and_add_ca(
     }
 }
 
-/// Returns the kind of the Secret's controller.
 fn controller_kind(secret: &Secret) -> Option<&str> {
     let mut owners = secret.owner_references().iter();
     let owner = owners.find(|owner| owner.controller == Some(true))?;

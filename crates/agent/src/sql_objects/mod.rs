@@ -1,0 +1,118 @@
+//! Manages the databases and accounts that MySQLDatabase and MySQLUser resources declare.
+//!
+//! Requests run one at a time on a connection of their own, so they never delay a command. Each
+//! reads the current state and writes only the difference. Ownership is stored in replicated
+//! tables, so that it survives a failover or a restore.
+
+mod connection;
+mod database;
+mod init_sql;
+mod password_hash;
+mod privileges;
+mod user;
+mod validate;
+
+use std::{sync::Arc, time::Duration};
+
+use axum::{
+    Json,
+    body::Bytes,
+    extract::State,
+    http::StatusCode,
+    response::{IntoResponse, Response as HttpResponse},
+};
+use tokio::{sync::Mutex, time::timeout};
+use wire::sql_object::{Operation, Request, Response};
+
+use crate::agent::Agent;
+use crate::commands::app_account::Credentials;
+use crate::sql::session::{Login, Session};
+use connection::Connection;
+use init_sql::ScriptRuns;
+
+/// How long a request waits for the previous one, which may be dropping a large database.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The connection and the init scripts of one mysqld process.
+#[derive(Debug)]
+pub(crate) struct SqlObjects(Mutex<(Session, ScriptRuns)>);
+
+impl SqlObjects {
+    pub(crate) fn new(login: Login) -> Self {
+        Self(Mutex::new((Session::lazy(login), ScriptRuns::default())))
+    }
+}
+
+/// Why a request was not carried out.
+#[derive(Debug, PartialEq, Eq)]
+enum Rejection {
+    Postponed(String),
+    NotAdopted,
+    Forbidden(String),
+    Failed(String),
+}
+
+impl Rejection {
+    fn postponed(cause: &str) -> Self {
+        Self::Postponed(cause.to_owned())
+    }
+}
+
+impl From<Rejection> for Response {
+    fn from(rejection: Rejection) -> Self {
+        match rejection {
+            Rejection::Postponed(message) => Self::Postponed { message },
+            Rejection::NotAdopted => Self::NotAdopted,
+            Rejection::Forbidden(message) => Self::Forbidden { message },
+            Rejection::Failed(message) => Self::Failed { message },
+        }
+    }
+}
+
+pub(crate) async fn handle_request(State(agent): State<Arc<Agent>>, body: Bytes) -> HttpResponse {
+    // The parser's error could quote a password.
+    let Ok(request) = serde_json::from_slice::<Request>(&body) else {
+        return (StatusCode::BAD_REQUEST, "unsupported request").into_response();
+    };
+    // A separate task, so that a client disconnect cannot cancel a statement.
+    match tokio::spawn(async move { execute(&agent, &request).await }).await {
+        Ok(result) => Json(result.unwrap_or_else(Response::from)).into_response(),
+        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
+    }
+}
+
+async fn execute(agent: &Agent, request: &Request) -> Result<Response, Rejection> {
+    if request.cluster_uid != agent.options.cluster_uid {
+        return Err(Rejection::postponed("it belongs to another cluster"));
+    }
+    let running = agent.running();
+    let running = running.ok_or_else(|| Rejection::postponed("mysqld is not running"))?;
+    let mut state = timeout(QUEUE_TIMEOUT, running.sql_objects.0.lock())
+        .await
+        .map_err(|_| Rejection::postponed("an earlier statement is still running"))?;
+    let (session, scripts) = &mut *state;
+    let connection = &mut Connection {
+        agent,
+        running: &running,
+        session,
+    };
+    if !matches!(request.operation, Operation::CheckPassword { .. }) {
+        connection.require_writable()?;
+    }
+    let app = Credentials::read(&agent.options.app_dir)
+        .map_err(|error| Rejection::Postponed(error.to_string()))?;
+    match &request.operation {
+        Operation::CheckWritable => Ok(Response::Done),
+        Operation::CheckPassword { password } => {
+            user::check_password(connection, &request.name, password).await
+        }
+        Operation::EnsureUser(desired) => user::ensure(connection, request, desired, &app).await,
+        Operation::DropUser => user::drop_if_owned(connection, request, &app).await,
+        Operation::EnsureDatabase(desired) => {
+            let record = database::ensure(connection, request, desired, &app).await?;
+            let init = init_sql::advance(connection, scripts, &record, desired).await?;
+            Ok(Response::Database { init })
+        }
+        Operation::DropDatabase => database::drop_if_owned(connection, request, &app).await,
+    }
+}

@@ -1,0 +1,491 @@
+//! Status conditions and per-instance reports. They are derived from the same snapshot as the
+//! situation, so they cannot disagree with it.
+
+mod source;
+
+use gtid::GtidSet;
+
+use crate::message::Render;
+use crate::observed::{
+    ClientAccess, DeferredChanges, Observed, ReplicaShortagePolicy, Role, SettingDrift,
+};
+use crate::reason::{
+    ConditionDetail, ExternalChange, PrimaryFailure, PrimaryReason, StandbyReason, StorageReason,
+};
+use crate::record::Ordinal;
+use crate::replication::classified::Classified;
+use crate::replication::primary_health::{PrimaryState, check_failover_possible, classify_primary};
+use crate::replication::replica_state::ReplicaState;
+use crate::replication::roles::verified_role;
+use crate::replication::semisync::{desired_acks, may_have_enough_ackers, responsive_ackers};
+use crate::replication::{routing, standby, unlogged_gtids};
+use crate::requests::manual_fence;
+use crate::situation::degraded_reasons::{lag_reason, replica_problem};
+use crate::situation::{Judgement, Situation};
+use crate::storage::fsync_latency::{fsync_stalls_commits, slow_volume_reason};
+use crate::storage::terminating_pvc;
+
+/// A Kubernetes condition, without times.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Condition {
+    /// `Ready`, `Available`, `Healthy`, `Durable`, `FailoverPossible`, …
+    pub kind: &'static str,
+    /// `None` is Unknown.
+    pub status: Option<bool>,
+    /// A CamelCase reason from a fixed list.
+    pub reason: &'static str,
+    /// The human-readable message.
+    pub message: String,
+}
+
+impl Condition {
+    /// The status as Kubernetes spells it.
+    pub fn status_str(&self) -> &'static str {
+        match self.status {
+            Some(true) => "True",
+            Some(false) => "False",
+            None => "Unknown",
+        }
+    }
+}
+
+/// The reason of `Ready` while a changed spec is being rolled out.
+pub const ROLLING_OUT: &str = "RollingOut";
+
+/// An entry of `status.instances`. It omits values that change on every pass.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct InstanceReport {
+    pub ordinal: Ordinal,
+    /// Its verified role.
+    pub role: Option<Role>,
+    /// `Primary`, `Acker`, `Replica`, `Cloning`, `Gated`, `Unreachable`, `ErrantUnproven`, …
+    pub situation: &'static str,
+    /// The GTIDs that the instance has and the primary lacks; `None` if not yet compared.
+    pub errant: Option<GtidSet>,
+    /// What the instance is waiting for, or its problem.
+    pub message: String,
+}
+
+/// All conditions, in a fixed order. Those about a source exist only on a standby.
+pub fn conditions(observed: &Observed, judgement: &Judgement) -> Vec<Condition> {
+    let mut all = vec![
+        ready_condition(observed, judgement),
+        available_condition(observed, judgement),
+        healthy_condition(judgement),
+        durable_condition(observed),
+        failover_possible_condition(observed),
+    ];
+    all.extend(source::conditions(observed));
+    all
+}
+
+fn condition(
+    kind: &'static str,
+    status: bool,
+    reason: &'static str,
+    message: impl Into<String>,
+) -> Condition {
+    Condition {
+        kind,
+        status: Some(status),
+        reason,
+        message: message.into(),
+    }
+}
+
+/// Returns `Unknown` if the primary is unreachable or the HA record is stale, because the servers
+/// may still be serving.
+fn unknown_if_unobserved(kind: &'static str, judgement: &Judgement) -> Option<Condition> {
+    let is_unknown = matches!(
+        judgement.situation,
+        Situation::PrimaryUnclear | Situation::StatusBehind
+    );
+    is_unknown.then(|| unknown_condition(kind, judgement))
+}
+
+fn unknown_condition(kind: &'static str, judgement: &Judgement) -> Condition {
+    Condition {
+        kind,
+        status: None,
+        reason: judgement.situation.as_str(),
+        message: judgement.why.clone(),
+    }
+}
+
+fn serves_writes(observed: &Observed) -> bool {
+    observed.primary_server().is_some_and(|server| {
+        server.access == ClientAccess::Writes
+            && !server.stalled
+            && !server.drift.iter().any(SettingDrift::blocks_writes)
+    }) && may_have_enough_ackers(observed, responsive_ackers(observed).len())
+        && !fsync_stalls_commits(observed)
+}
+
+/// Whether a writable primary may be failing clients: its volume is nearly full, or the Service
+/// does not route to it.
+fn is_availability_uncertain(observed: &Observed) -> bool {
+    let primary = observed.record.primary_ordinal();
+    primary.is_some_and(|primary| observed.is_disk_full(primary))
+        || routing::is_misrouted_without_fallback(observed)
+}
+
+/// Whether the primary serves reads before k replicas hold all its data (section 9).
+fn serves_reads_only(observed: &Observed) -> bool {
+    observed
+        .primary_server()
+        .is_some_and(|server| server.access == ClientAccess::Reads && server.replication.is_none())
+}
+
+/// `Ready` follows kstatus: the spec has been applied. Losing a replica later affects only
+/// `Healthy`.
+fn ready_condition(observed: &Observed, judgement: &Judgement) -> Condition {
+    if let Some(unknown) = unknown_if_unobserved("Ready", judgement) {
+        return unknown;
+    }
+    let recorded = desired_ordinals(observed)
+        .filter(|ordinal| has_joined(observed, *ordinal))
+        .count();
+    let desired = observed.spec.replicas as usize;
+    let outdated = observed
+        .instances
+        .values()
+        .any(|instance| instance.pod.present().is_some_and(|pod| pod.outdated));
+    let k = desired_acks(observed.spec.replicas);
+    if !serves_writes(observed) || is_availability_uncertain(observed) {
+        return condition("Ready", false, "NotServing", judgement.why.clone());
+    }
+    if recorded < desired || observed.record.k != k {
+        let reason = format!(
+            "{} {}",
+            ConditionDetail::Joined(recorded).render(observed),
+            judgement.why
+        );
+        return condition("Ready", false, "InstancesJoining", reason);
+    }
+    if standby::is_promotion_pending(observed) {
+        return condition("Ready", false, "PromotionPending", judgement.why.clone());
+    }
+    let is_deferred = observed.deferred != DeferredChanges::default();
+    let outdated = outdated || crate::storage::replacement::is_pending(observed);
+    if outdated || is_deferred || is_rollout_restart_pending(observed) {
+        condition("Ready", false, ROLLING_OUT, judgement.why.clone())
+    } else {
+        condition(
+            "Ready",
+            true,
+            "Serving",
+            ConditionDetail::Joined(desired).render(observed),
+        )
+    }
+}
+
+/// Whether a rollout is still waiting for a restarted mysqld to respond.
+fn is_rollout_restart_pending(observed: &Observed) -> bool {
+    let is_unavailable =
+        |ordinal| observed.server(ordinal).is_none() && !manual_fence::is_active(observed, ordinal);
+    observed.is_rolling_out && desired_ordinals(observed).any(is_unavailable)
+}
+
+fn desired_ordinals(observed: &Observed) -> impl Iterator<Item = Ordinal> + use<> {
+    (0..observed.spec.replicas).map(Ordinal)
+}
+
+/// Whether the instance is a member, or was one until it became unreachable or was manually fenced.
+fn has_joined(observed: &Observed, ordinal: Ordinal) -> bool {
+    let record = &observed.record;
+    let recorded = record.acker(ordinal).is_some() || record.primary_ordinal() == Some(ordinal);
+    let served = observed
+        .instances
+        .get(&ordinal)
+        .and_then(|instance| instance.pvc.present())
+        .is_some_and(|pvc| pvc.served);
+    let is_unavailable =
+        observed.agent(ordinal).is_none() || manual_fence::is_active(observed, ordinal);
+    recorded || (served && is_unavailable)
+}
+
+fn available_condition(observed: &Observed, judgement: &Judgement) -> Condition {
+    if let Some(unknown) = unknown_if_unobserved("Available", judgement) {
+        return unknown;
+    }
+    match serves_writes(observed) {
+        true if is_availability_uncertain(observed) => unknown_condition("Available", judgement),
+        true if standby::source_link(observed).is_some() => condition(
+            "Available",
+            true,
+            "Standby",
+            StandbyReason::Healthy.render(observed),
+        ),
+        true => condition(
+            "Available",
+            true,
+            "PrimaryServes",
+            ConditionDetail::Writable.render(observed),
+        ),
+        false if serves_reads_only(observed) => {
+            condition("Available", false, "ReadsOnly", judgement.why.clone())
+        }
+        false => condition(
+            "Available",
+            false,
+            judgement.situation.as_str(),
+            judgement.why.clone(),
+        ),
+    }
+}
+
+fn healthy_condition(judgement: &Judgement) -> Condition {
+    let healthy = judgement.situation == Situation::Healthy;
+    condition(
+        "Healthy",
+        healthy,
+        judgement.situation.as_str(),
+        judgement.why.clone(),
+    )
+}
+
+fn durable_condition(observed: &Observed) -> Condition {
+    let k = observed.record.k;
+    let desired = desired_acks(observed.spec.replicas);
+    // Durability depends only on the primary and the semi-sync replicas.
+    let counts = |ordinal: Ordinal| {
+        observed.record.primary_ordinal() == Some(ordinal)
+            || observed.record.acker(ordinal).is_some()
+    };
+    if let Some((ordinal, drift)) = observed
+        .drifted_settings()
+        .find(|(ordinal, drift)| counts(*ordinal) && !drift.blocks_writes())
+    {
+        return condition(
+            "Durable",
+            false,
+            "DurabilityDegraded",
+            ExternalChange::Setting(ordinal, drift.clone()).render(observed),
+        );
+    }
+    if let Some(reason) = observed
+        .filtered_replica_reason(counts)
+        .or_else(|| observed.weakened_semi_sync_reason())
+        .or_else(|| unlogged_gtids::unlogged_gtids_reason(observed))
+    {
+        return condition(
+            "Durable",
+            false,
+            "DurabilityDegraded",
+            reason.render(observed),
+        );
+    }
+    if let Some(reason) = terminating_pvc::terminating_pvc_reason(observed) {
+        return condition("Durable", false, "VolumeBeingDeleted", reason);
+    }
+    match (k >= desired, desired) {
+        (false, _) if k == 0 && observed.spec.when_short == ReplicaShortagePolicy::Continue => {
+            condition(
+                "Durable",
+                false,
+                "Unprotected",
+                ConditionDetail::Unprotected.render(observed),
+            )
+        }
+        (false, _) => condition(
+            "Durable",
+            false,
+            "TooFewAcknowledgements",
+            ConditionDetail::TooFewCopies {
+                desired: desired + 1,
+            }
+            .render(observed),
+        ),
+        (true, 0) => condition(
+            "Durable",
+            true,
+            "SingleInstance",
+            ConditionDetail::SingleCopy.render(observed),
+        ),
+        (true, _) => condition(
+            "Durable",
+            true,
+            "Acknowledged",
+            ConditionDetail::Replicated.render(observed),
+        ),
+    }
+}
+
+fn failover_possible_condition(observed: &Observed) -> Condition {
+    if observed.spec.replicas == 1 {
+        return condition(
+            "FailoverPossible",
+            false,
+            "SingleInstance",
+            ConditionDetail::NoReplica.render(observed),
+        );
+    }
+    match check_failover_possible(observed) {
+        Ok(()) => condition(
+            "FailoverPossible",
+            true,
+            "Provable",
+            ConditionDetail::FailoverPossible.render(observed),
+        ),
+        Err(blocker) => condition(
+            "FailoverPossible",
+            false,
+            "NotProvable",
+            blocker.render(observed),
+        ),
+    }
+}
+
+/// One report per instance, ordered by ordinal.
+pub fn instance_reports(observed: &Observed) -> Vec<InstanceReport> {
+    let observed = &Classified::new(observed);
+    observed
+        .instances
+        .keys()
+        .map(|ordinal| instance_report(observed, *ordinal))
+        .collect()
+}
+
+fn instance_report(observed: &Classified<'_>, ordinal: Ordinal) -> InstanceReport {
+    let role = verified_role(observed, ordinal);
+    let slow_volume =
+        || slow_volume_reason(observed, ordinal).map(|reason| reason.render(observed));
+    if let Some(primary) = observed
+        .record
+        .primary
+        .as_ref()
+        .filter(|primary| primary.ordinal == ordinal)
+    {
+        let (situation, message) = match (
+            classify_primary(observed, primary),
+            observed.is_disk_full(ordinal),
+        ) {
+            (PrimaryState::Responding, true) => (
+                "DiskFull",
+                StorageReason::PrimaryFull(ordinal).render(observed),
+            ),
+            (primary_state, _) => primary_status(observed, &primary_state, role),
+        };
+        let message = if message.is_empty() {
+            slow_volume().unwrap_or_default()
+        } else {
+            message
+        };
+        return InstanceReport {
+            ordinal,
+            role,
+            situation,
+            errant: Some(GtidSet::default()),
+            message,
+        };
+    }
+    let state = observed.replica_state(ordinal);
+    InstanceReport {
+        ordinal,
+        role,
+        situation: replica_situation(state),
+        errant: errant_gtids(state),
+        message: replica_problem(observed, ordinal)
+            .map(|reasons| reasons.render(observed))
+            .or_else(|| lag_reason(observed, ordinal).map(|reason| reason.render(observed)))
+            .or_else(slow_volume)
+            .unwrap_or_default(),
+    }
+}
+
+fn errant_gtids(state: &ReplicaState) -> Option<GtidSet> {
+    match state {
+        ReplicaState::ErrantInRelayLogs(errant)
+        | ReplicaState::ErrantUnproven { errant, .. }
+        | ReplicaState::NeedsTruncation { errant, .. }
+        | ReplicaState::NeedsReclone { errant, .. } => Some(errant.clone()),
+        // The comparison with the primary has not finished.
+        ReplicaState::NoPod
+        | ReplicaState::PodTrouble(_)
+        | ReplicaState::Unreachable(_)
+        | ReplicaState::ApplierStopped(_)
+        | ReplicaState::RelayLogsDamaged(_)
+        | ReplicaState::LacksRows(_)
+        | ReplicaState::Busy(_)
+        | ReplicaState::VolumeUnreadable(_)
+        | ReplicaState::NeedsStart
+        | ReplicaState::StartFails(_)
+        | ReplicaState::NeedsStop
+        | ReplicaState::Fenced(_)
+        | ReplicaState::NeedsKill
+        | ReplicaState::TakesWrites(_)
+        | ReplicaState::NeedsDetach
+        | ReplicaState::NeedsAttach
+        | ReplicaState::DiskFull(_) => None,
+        ReplicaState::NeedsClone
+        | ReplicaState::BeyondBinlogs(_)
+        | ReplicaState::CatchingUp
+        | ReplicaState::Admissible
+        | ReplicaState::Reincarnated
+        | ReplicaState::NeedsAcksEnabled
+        | ReplicaState::Draining
+        | ReplicaState::NeedsReadsEnabled
+        | ReplicaState::Acker => Some(GtidSet::default()),
+    }
+}
+
+fn primary_status(
+    observed: &Observed,
+    state: &PrimaryState,
+    role: Option<Role>,
+) -> (&'static str, String) {
+    match state {
+        PrimaryState::Responding if role == Some(Role::Primary) => ("Primary", String::new()),
+        PrimaryState::Responding => (
+            "PrimaryClosed",
+            ConditionDetail::PrimaryNotServing.render(observed),
+        ),
+        PrimaryState::Starting => ("Starting", PrimaryReason::Starting.render(observed)),
+        PrimaryState::Down { .. } => ("Gated", ConditionDetail::PrimaryStopped.render(observed)),
+        PrimaryState::Unresponsive { .. } => {
+            ("Stuck", PrimaryFailure::Unresponsive.render(observed))
+        }
+        PrimaryState::Unreachable { reason, .. } => (
+            "Unreachable",
+            PrimaryFailure::Unreachable(reason.clone()).render(observed),
+        ),
+        PrimaryState::DataGone => (
+            "DataGone",
+            ConditionDetail::PrimaryDataLost.render(observed),
+        ),
+    }
+}
+
+fn replica_situation(state: &ReplicaState) -> &'static str {
+    match state {
+        ReplicaState::NoPod => "NoPod",
+        ReplicaState::PodTrouble(_) => "PodTrouble",
+        ReplicaState::Unreachable(_) => "Unreachable",
+        ReplicaState::ApplierStopped(_) => "ApplierStopped",
+        ReplicaState::RelayLogsDamaged(_) => "RelayLogsDamaged",
+        ReplicaState::LacksRows(_) => "LacksRows",
+        ReplicaState::Busy(_) => "Busy",
+        ReplicaState::VolumeUnreadable(_) => "VolumeUnreadable",
+        ReplicaState::NeedsClone => "Empty",
+        ReplicaState::NeedsStart => "Gated",
+        ReplicaState::StartFails(_) => "StartFails",
+        ReplicaState::NeedsStop => "Leaving",
+        ReplicaState::Fenced(_) => "Fenced",
+        ReplicaState::NeedsKill => "OldPrimaryAlive",
+        ReplicaState::TakesWrites(_) => "TakesWrites",
+        ReplicaState::NeedsDetach | ReplicaState::NeedsAttach => "Detached",
+        ReplicaState::BeyondBinlogs(_) => "BeyondBinlogs",
+        ReplicaState::ErrantInRelayLogs(_)
+        | ReplicaState::NeedsTruncation { .. }
+        | ReplicaState::NeedsReclone { .. } => "Errant",
+        ReplicaState::ErrantUnproven { .. } => "ErrantUnproven",
+        ReplicaState::DiskFull(_) => "DiskFull",
+        ReplicaState::CatchingUp => "CatchingUp",
+        ReplicaState::Admissible => "Replica",
+        ReplicaState::Reincarnated => "Reincarnated",
+        ReplicaState::NeedsAcksEnabled
+        | ReplicaState::Draining
+        | ReplicaState::NeedsReadsEnabled => "Joining",
+        ReplicaState::Acker => "Acker",
+    }
+}

@@ -1,0 +1,452 @@
+//! The production `Backend`, which uses the API server from the kubeconfig.
+
+mod exec;
+mod http;
+mod terminal;
+
+use std::collections::BTreeMap;
+use std::fs::OpenOptions;
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::time::Duration;
+
+use api::{GameDay, GameDayRun, MySQLBackup, MySQLCluster};
+use k8s_openapi::NamespaceResourceScope;
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
+use k8s_openapi::api::events::v1::Event;
+use k8s_openapi::jiff::Timestamp;
+use kube::api::{
+    ApiResource, DeleteParams, DynamicObject, GroupVersionKind, ListParams, LogParams, Patch,
+    PatchParams, PostParams, Preconditions,
+};
+use kube::config::KubeConfigOptions;
+use kube::{Api, Client, Config, Resource, ResourceExt};
+use manifests::labels::CLUSTER;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use tokio::io::AsyncWrite;
+
+use crate::PluginError;
+use crate::backend::{
+    ALL_NAMESPACES, Backend, ContainerRef, ExecInput, ExecResult, LogOptions, NamespacedName,
+    ResourceKind,
+};
+use crate::exit::ExitStatus;
+
+/// The field manager recorded in `managedFields` for changes made with the plugin.
+const FIELD_MANAGER: &str = "kubectl-katazuke";
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+pub(crate) struct KubernetesBackend(Client);
+
+/// Returns the backend and the context's default namespace.
+pub(crate) async fn connect(
+    context: Option<&str>,
+) -> Result<(KubernetesBackend, String), PluginError> {
+    let options = KubeConfigOptions {
+        context: context.map(str::to_owned),
+        ..KubeConfigOptions::default()
+    };
+    let config = match context {
+        Some(_) => Config::from_kubeconfig(&options)
+            .await
+            .map_err(|error| error.to_string()),
+        None => Config::infer().await.map_err(|error| error.to_string()),
+    };
+    let config = config
+        .map_err(|error| PluginError::failed(format!("failed to load kubeconfig: {error}")))?;
+    let namespace = config.default_namespace.clone();
+    let client = Client::try_from(config)
+        .map_err(|error| PluginError::failed(format!("invalid kubeconfig: {error}")))?;
+    Ok((KubernetesBackend(client), namespace))
+}
+
+fn api_error(operation: &str, target: NamespacedName<'_>, error: &kube::Error) -> PluginError {
+    let NamespacedName { namespace, name } = target;
+    let context = format!("failed to {operation} {name} in namespace {namespace}");
+    let response = if let kube::Error::Api(status) = error {
+        Some(status)
+    } else {
+        None
+    };
+    match response {
+        Some(status) if status.code == 404 => {
+            PluginError::not_found(format!("{context}: not found"))
+        }
+        Some(status) => PluginError::failed(format!("{context}: {}", status.message)),
+        None => PluginError::failed(format!("{context}: {}", with_root_cause(error))),
+    }
+}
+
+/// The HTTP client reports DNS, TCP and TLS failures alike as "client error (Connect)".
+fn with_root_cause(error: &dyn std::error::Error) -> String {
+    let message = error.to_string();
+    let causes = std::iter::successors(error.source(), |cause| cause.source());
+    match causes.last().map(ToString::to_string) {
+        Some(cause) if !message.contains(&cause) => format!("{message}: {cause}"),
+        Some(_) | None => message,
+    }
+}
+
+/// A 404 response to a list request means that the CRD is not installed.
+fn game_day_list_error(plural: &str, namespace: &str, error: &kube::Error) -> PluginError {
+    let list_error = api_error(
+        "list",
+        NamespacedName {
+            namespace,
+            name: plural,
+        },
+        error,
+    );
+    if list_error.exit_status() == ExitStatus::NotFound {
+        let reason = "the game day CRDs are not installed; see docs/game-days-install.md";
+        return PluginError::not_found(reason);
+    }
+    list_error
+}
+
+/// Creates an object. An existing name or an invalid value is a refusal, because nothing changed.
+async fn create<K>(client: &Client, object: &K) -> Result<K, PluginError>
+where
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
+    K: Clone + std::fmt::Debug + Serialize + DeserializeOwned,
+{
+    let namespace = object.namespace().unwrap_or_default();
+    let name = object.name_any();
+    let api: Api<K> = Api::namespaced(client.clone(), &namespace);
+    let params = PostParams {
+        field_manager: Some(FIELD_MANAGER.to_owned()),
+        ..PostParams::default()
+    };
+    let target = NamespacedName {
+        namespace: &namespace,
+        name: &name,
+    };
+    api.create(&params, object).await.map_err(|error| {
+        let failure = api_error(&format!("create {}", K::kind(&())), target, &error);
+        if matches!(&error, kube::Error::Api(status) if matches!(status.code, 409 | 422)) {
+            PluginError::refused(failure.to_string())
+        } else {
+            failure
+        }
+    })
+}
+
+impl Backend for KubernetesBackend {
+    async fn get_cluster(&self, target: NamespacedName<'_>) -> Result<MySQLCluster, PluginError> {
+        let api: Api<MySQLCluster> = Api::namespaced(self.0.clone(), target.namespace);
+        let read = api.get(target.name).await;
+        read.map_err(|error| api_error("get MySQLCluster", target, &error))
+    }
+
+    async fn list_pvcs(
+        &self,
+        target: NamespacedName<'_>,
+    ) -> Result<Vec<PersistentVolumeClaim>, PluginError> {
+        let api: Api<PersistentVolumeClaim> = Api::namespaced(self.0.clone(), target.namespace);
+        let params = ListParams::default().labels(&format!("{CLUSTER}={}", target.name));
+        let listed = api
+            .list(&params)
+            .await
+            .map_err(|error| api_error("list PVCs of", target, &error))?;
+        let mut pvcs = listed.items;
+        pvcs.sort_by(|a, b| a.metadata.name.cmp(&b.metadata.name));
+        Ok(pvcs)
+    }
+
+    async fn list_events(&self, target: NamespacedName<'_>) -> Result<Vec<Event>, PluginError> {
+        let api: Api<Event> = Api::namespaced(self.0.clone(), target.namespace);
+        let listed = api
+            .list(&ListParams::default())
+            .await
+            .map_err(|error| api_error("list events of", target, &error))?;
+        Ok(listed.items)
+    }
+
+    async fn delete_cluster(&self, resource: &MySQLCluster) -> Result<(), PluginError> {
+        let namespace = resource.namespace().unwrap_or_default();
+        let api: Api<MySQLCluster> = Api::namespaced(self.0.clone(), &namespace);
+        let params = DeleteParams::default().preconditions(Preconditions {
+            uid: resource.uid(),
+            resource_version: None,
+        });
+        let name = resource.name_any();
+        let target = NamespacedName {
+            namespace: &namespace,
+            name: &name,
+        };
+        let deleted = api.delete(&name, &params).await;
+        deleted
+            .map(drop)
+            .map_err(|error| api_error("delete MySQLCluster", target, &error))
+    }
+
+    async fn patch_cluster(
+        &self,
+        target: NamespacedName<'_>,
+        patch: &Value,
+    ) -> Result<(), PluginError> {
+        let api: Api<MySQLCluster> = Api::namespaced(self.0.clone(), target.namespace);
+        let params = PatchParams {
+            field_manager: Some(FIELD_MANAGER.to_owned()),
+            ..PatchParams::default()
+        };
+        match api.patch(target.name, &params, &Patch::Merge(patch)).await {
+            Ok(_) => Ok(()),
+            Err(error) => Err(api_error("patch MySQLCluster", target, &error)),
+        }
+    }
+
+    async fn lease_holder(&self, lease: NamespacedName<'_>) -> Result<String, PluginError> {
+        let api: Api<Lease> = Api::namespaced(self.0.clone(), lease.namespace);
+        let found = api
+            .get(lease.name)
+            .await
+            .map_err(|error| api_error("get Lease", lease, &error))?;
+        let holder = found.spec.and_then(|spec| spec.holder_identity);
+        holder.filter(|holder| !holder.is_empty()).ok_or_else(|| {
+            let NamespacedName { namespace, name } = lease;
+            PluginError::failed(format!(
+                "no operator is the leader: Lease {name} in namespace {namespace} has no holder"
+            ))
+        })
+    }
+
+    async fn exec(
+        &self,
+        container: ContainerRef<'_>,
+        command: &[&str],
+        stdin: ExecInput<'_>,
+        stdout: &mut (dyn AsyncWrite + Unpin),
+    ) -> Result<ExecResult, PluginError> {
+        exec::run(&self.0, container, command, stdin, stdout).await
+    }
+
+    fn has_terminal(&self) -> bool {
+        terminal::is_interactive()
+    }
+
+    fn warn(&self, message: &str) {
+        eprintln!("{message}");
+    }
+
+    async fn exec_on_terminal(
+        &self,
+        container: ContainerRef<'_>,
+        command: &[&str],
+    ) -> Result<ExecResult, PluginError> {
+        terminal::run(&self.0, container, command).await
+    }
+
+    async fn get_secret(
+        &self,
+        target: NamespacedName<'_>,
+    ) -> Result<BTreeMap<String, String>, PluginError> {
+        let api: Api<Secret> = Api::namespaced(self.0.clone(), target.namespace);
+        let read = api
+            .get(target.name)
+            .await
+            .map_err(|error| api_error("get Secret", target, &error))?;
+        let data = read.data.unwrap_or_default().into_iter();
+        data.map(|(key, bytes)| match String::from_utf8(bytes.0) {
+            Ok(text) => Ok((key, text)),
+            Err(_) => Err(PluginError::failed(format!(
+                "key {key} in Secret {} is not valid UTF-8",
+                target.name
+            ))),
+        })
+        .collect()
+    }
+
+    async fn list_objects(
+        &self,
+        kind: ResourceKind,
+        namespace: &str,
+        selector: &str,
+    ) -> Result<Vec<Value>, PluginError> {
+        let (group, version, name, plural) = kind.gvk_and_plural();
+        let resource =
+            ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, name), plural);
+        let api: Api<DynamicObject> = match namespace {
+            ALL_NAMESPACES => Api::all_with(self.0.clone(), &resource),
+            _ => Api::namespaced_with(self.0.clone(), namespace, &resource),
+        };
+        let target = NamespacedName {
+            namespace,
+            name: plural,
+        };
+        let listed = api
+            .list(&ListParams::default().labels(selector))
+            .await
+            .map_err(|error| api_error("list", target, &error))?;
+        let values = listed.items.into_iter().map(|mut object| {
+            // List items lack `apiVersion` and `kind`.
+            object.types = Some(kube::core::TypeMeta {
+                api_version: resource.api_version.clone(),
+                kind: resource.kind.clone(),
+            });
+            serde_json::to_value(object).map_err(|error| {
+                PluginError::failed(format!("failed to serialize {plural}: {error}"))
+            })
+        });
+        values.collect()
+    }
+
+    async fn get_log(
+        &self,
+        container: ContainerRef<'_>,
+        options: LogOptions,
+    ) -> Result<String, PluginError> {
+        let LogOptions {
+            previous,
+            since_seconds,
+            max_lines,
+        } = options;
+        let api: Api<Pod> = Api::namespaced(self.0.clone(), container.namespace);
+        let params = LogParams {
+            container: Some(container.name.to_owned()),
+            previous,
+            since_seconds,
+            tail_lines: Some(max_lines),
+            timestamps: true,
+            ..LogParams::default()
+        };
+        let read = api.logs(container.pod, &params).await;
+        read.map_err(|error| api_error("get logs of Pod", container.pod_ref(), &error))
+    }
+
+    async fn http_get(
+        &self,
+        pod: NamespacedName<'_>,
+        port: u16,
+        path: &str,
+    ) -> Result<String, PluginError> {
+        http::get(&self.0, pod, port, path).await
+    }
+
+    fn create_file(&self, path: &str, bytes: &[u8]) -> Result<(), PluginError> {
+        let opened = OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(path);
+        let written = opened.and_then(|mut file| file.write_all(bytes));
+        written.map_err(|error| {
+            if error.kind() == std::io::ErrorKind::AlreadyExists {
+                let reason = format!("{path} already exists; choose another file with --to");
+                return PluginError::refused(reason);
+            }
+            PluginError::failed(format!("failed to write {path}: {error}"))
+        })
+    }
+
+    async fn list_game_days(&self, namespace: &str) -> Result<Vec<GameDay>, PluginError> {
+        let api: Api<GameDay> = Api::namespaced(self.0.clone(), namespace);
+        let listed = api
+            .list(&ListParams::default())
+            .await
+            .map_err(|error| game_day_list_error("GameDays", namespace, &error))?;
+        Ok(listed.items)
+    }
+
+    async fn list_runs(&self, namespace: &str) -> Result<Vec<GameDayRun>, PluginError> {
+        let api: Api<GameDayRun> = Api::namespaced(self.0.clone(), namespace);
+        let listed = api
+            .list(&ListParams::default())
+            .await
+            .map_err(|error| game_day_list_error("GameDayRuns", namespace, &error))?;
+        let mut runs = listed.items;
+        runs.sort_by_key(|run| (run.creation_timestamp(), run.name_any()));
+        Ok(runs)
+    }
+
+    async fn create_run(&self, run: &GameDayRun) -> Result<GameDayRun, PluginError> {
+        let namespace = run.namespace().unwrap_or_default();
+        let api: Api<GameDayRun> = Api::namespaced(self.0.clone(), &namespace);
+        let params = PostParams {
+            field_manager: Some(FIELD_MANAGER.to_owned()),
+            ..PostParams::default()
+        };
+        let target = NamespacedName {
+            namespace: &namespace,
+            name: run.metadata.generate_name.as_deref().unwrap_or_default(),
+        };
+        let created = api.create(&params, run).await;
+        created.map_err(|error| api_error("create GameDayRun", target, &error))
+    }
+
+    async fn stop_run(&self, run: &GameDayRun) -> Result<(), PluginError> {
+        let namespace = run.namespace().unwrap_or_default();
+        let name = run.name_any();
+        let api: Api<GameDayRun> = Api::namespaced(self.0.clone(), &namespace);
+        let params = PatchParams {
+            field_manager: Some(FIELD_MANAGER.to_owned()),
+            ..PatchParams::default()
+        };
+        let patch = Patch::Merge(json!({"metadata": {"uid": run.uid()}, "spec": {"stop": true}}));
+        let target = NamespacedName {
+            namespace: &namespace,
+            name: &name,
+        };
+        let stopped = api.patch(&name, &params, &patch).await;
+        stopped
+            .map(drop)
+            .map_err(|error| api_error("stop GameDayRun", target, &error))
+    }
+
+    async fn create_cluster(&self, cluster: &MySQLCluster) -> Result<MySQLCluster, PluginError> {
+        create(&self.0, cluster).await
+    }
+
+    async fn create_backup(&self, backup: &MySQLBackup) -> Result<MySQLBackup, PluginError> {
+        create(&self.0, backup).await
+    }
+
+    async fn get_backup(&self, target: NamespacedName<'_>) -> Result<MySQLBackup, PluginError> {
+        let api: Api<MySQLBackup> = Api::namespaced(self.0.clone(), target.namespace);
+        let read = api.get(target.name).await;
+        read.map_err(|error| api_error("get MySQLBackup", target, &error))
+    }
+
+    async fn list_backups(&self, namespace: &str) -> Result<Vec<MySQLBackup>, PluginError> {
+        let api: Api<MySQLBackup> = Api::namespaced(self.0.clone(), namespace);
+        let target = NamespacedName {
+            namespace,
+            name: "MySQLBackups",
+        };
+        let listed = api
+            .list(&ListParams::default())
+            .await
+            .map_err(|error| api_error("list", target, &error))?;
+        Ok(listed.items)
+    }
+
+    async fn wait_before_poll(&self) {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+
+    fn now(&self) -> Timestamp {
+        Timestamp::now()
+    }
+
+    async fn server_version(&self) -> Result<String, PluginError> {
+        let version = self.0.apiserver_version().await;
+        let version = version.map_err(|error| {
+            PluginError::failed(format!("failed to get the API server version: {error}"))
+        })?;
+        Ok(version.git_version)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn field_manager_matches_baseline() {
+        compat::assert_lines(
+            "kubernetes/plugin-field-manager.txt",
+            [super::FIELD_MANAGER],
+        );
+    }
+}

@@ -1,0 +1,184 @@
+//! `rolled-back` (alias `tail`): manages archives of rolled-back transactions. The status lists the
+//! newest ones; their contents are read by running the agent binary in the Pod.
+
+mod drop;
+mod list;
+mod show;
+
+use api::{MySQLCluster, MySQLClusterStatus, RollbackArchiveStatus};
+use tokio::io::AsyncWrite;
+use wire::{RollbackArchiveListing, archive_exit, layout};
+
+use crate::backend::{Backend, ContainerRef, ExecInput, ExecResult};
+use crate::cli::{ArchiveSelector, RolledBackCommand};
+use crate::command::Invocation;
+use crate::error::PluginError;
+use crate::exit::ExitStatus;
+use crate::instance::find_instance;
+
+pub(crate) async fn run(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    out: &mut (dyn AsyncWrite + Unpin),
+    args: &RolledBackCommand,
+) -> Result<ExitStatus, PluginError> {
+    match args {
+        RolledBackCommand::List { cluster, instance } => {
+            list::run(invocation, backend, out, cluster, instance.as_deref()).await
+        }
+        RolledBackCommand::Show {
+            selector,
+            raw,
+            file,
+        } => {
+            let format = if *raw {
+                show::ArchiveFormat::Raw(file.as_deref())
+            } else {
+                show::ArchiveFormat::Decoded
+            };
+            show::run(invocation, backend, out, selector, format).await
+        }
+        RolledBackCommand::Drop { selector, yes } => {
+            drop::run(invocation, backend, out, selector, *yes).await
+        }
+    }
+}
+
+/// Identifies an archive on an instance.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct RollbackArchiveRef {
+    instance: String,
+    id: String,
+}
+
+/// Resolves the selector. A partial selector must match exactly one archive.
+fn select_archive(
+    invocation: &Invocation<'_>,
+    resource: &MySQLCluster,
+    selector: &ArchiveSelector,
+) -> Result<RollbackArchiveRef, PluginError> {
+    let status = resource.status.as_ref();
+    let ArchiveSelector {
+        cluster,
+        instance,
+        id,
+    } = selector;
+    if let Some(instance) = instance {
+        find_instance(resource, instance)?;
+        if let Some(id) = id {
+            // Do not validate the ID: the status omits older archives.
+            let instance = instance.clone();
+            let id = id.clone();
+            return Ok(RollbackArchiveRef { instance, id });
+        }
+    }
+    let listed: Vec<(&str, &RollbackArchiveStatus)> = archives_in_status(status)
+        .filter(|(owner, _)| {
+            instance
+                .as_deref()
+                .is_none_or(|instance| instance == *owner)
+        })
+        .collect();
+    let total: u32 = archive_counts(status)
+        .filter(|(owner, _)| {
+            instance
+                .as_deref()
+                .is_none_or(|instance| instance == *owner)
+        })
+        .map(|(_, count)| count)
+        .sum();
+    match (listed.as_slice(), total) {
+        ([], 0) => {
+            let scope = instance.as_deref().unwrap_or(cluster);
+            Err(PluginError::not_found(format!(
+                "{scope} has no rolled-back transactions"
+            )))
+        }
+        ([(owner, only)], 1) => Ok(RollbackArchiveRef {
+            instance: (*owner).to_owned(),
+            id: only.name.clone(),
+        }),
+        (_, count) => Err(PluginError::refused(format!(
+            "found {count} archives of rolled-back transactions; specify an instance and ID \
+             from: kubectl katazuke rolled-back list {cluster} --namespace {}",
+            invocation.namespace
+        ))),
+    }
+}
+
+/// Returns the archives listed in the status, each with its instance name.
+fn archives_in_status(
+    status: Option<&MySQLClusterStatus>,
+) -> impl Iterator<Item = (&str, &RollbackArchiveStatus)> {
+    let instances = status.into_iter().flat_map(|status| &status.instances);
+    instances.flat_map(|instance| {
+        let archives = instance.archives.iter();
+        archives.flat_map(|archives| {
+            archives
+                .newest
+                .iter()
+                .map(|archive| (instance.name.as_str(), archive))
+        })
+    })
+}
+
+/// Returns the total number of archives per instance.
+fn archive_counts(status: Option<&MySQLClusterStatus>) -> impl Iterator<Item = (&str, u32)> {
+    let instances = status.into_iter().flat_map(|status| &status.instances);
+    instances.filter_map(|instance| {
+        let archives = instance.archives.as_ref()?;
+        Some((instance.name.as_str(), archives.count))
+    })
+}
+
+/// Builds a `katazuke agent archive` command line.
+fn archive_command<'a>(args: &[&'a str]) -> Vec<&'a str> {
+    let mut command = vec![layout::AGENT_BIN, "agent", "archive"];
+    command.extend(args);
+    command
+}
+
+/// Lists all archives on an instance's volume.
+async fn list_archives_on_volume(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    instance: &str,
+) -> Result<Vec<RollbackArchiveListing>, PluginError> {
+    let mut answer = Vec::new();
+    let ended = backend
+        .exec(
+            mysqld_container(invocation, instance),
+            &archive_command(&["list"]),
+            ExecInput::Closed,
+            &mut answer,
+        )
+        .await?;
+    check_exit_code(instance, &ended)?;
+    serde_json::from_slice(&answer).map_err(|error| {
+        let why = format!("failed to parse the archive list from {instance}: {error}");
+        PluginError::failed(why)
+    })
+}
+
+fn check_exit_code(instance: &str, ended: &ExecResult) -> Result<(), PluginError> {
+    let ExecResult { code, stderr } = ended;
+    let exit = match *code {
+        0 => return Ok(()),
+        archive_exit::NOT_FOUND => ExitStatus::NotFound,
+        archive_exit::NO_MYSQLBINLOG => ExitStatus::NoMysqlbinlog,
+        _ => ExitStatus::Failed,
+    };
+    Err(PluginError::new(exit, format!("{instance}: {stderr}")))
+}
+
+/// Returns the container that has the agent binary.
+pub(crate) fn mysqld_container<'a>(
+    invocation: &'a Invocation<'_>,
+    instance: &'a str,
+) -> ContainerRef<'a> {
+    ContainerRef {
+        namespace: &invocation.namespace,
+        pod: instance,
+        name: crate::logs::MYSQLD_CONTAINER,
+    }
+}

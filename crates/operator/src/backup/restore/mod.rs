@@ -1,0 +1,467 @@
+//! Decides the steps of `spec.restore`, which fills the first PVC before any instance Pod exists.
+//!
+//! The stored `status.restore` is the only state. A Job is deleted only after its result is stored,
+//! and the HA task creates Pods only after the phase Initializing is stored.
+
+use std::sync::Arc;
+
+use api::{MySQLCluster, RESTORED, RestorePhase, RestoreResult, RestoreStatus};
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use kube::ResourceExt;
+use manifests::{labels, names};
+use wire::backup::{JobResult, Problem, RestoreSummary};
+
+use super::act::Step;
+use super::job::{
+    JobState, ObservedJob, POD_NOT_STARTED, Retry, coarse_percent, describe_stage, has_spec_changed,
+};
+use super::report::{BackupReport, ConditionState, is_false, sentence, to_seconds, to_time};
+use crate::cluster::adoption::{has_foreign_data, is_adoption_requested};
+use crate::cluster::pvc_usage::is_cluster_pvc;
+use crate::events::{ClusterEvent, EventReason};
+
+/// The delays after the first, second and later failed Jobs.
+const RETRY_DELAY_SECONDS: [i64; 5] = [15, 30, 60, 120, 300];
+const STARTING: &str = "Starting";
+
+/// Whether instance Pods must wait for the restore, and a restore Job may therefore run.
+pub(crate) fn awaits_restore(cluster: &MySQLCluster) -> bool {
+    let status = cluster.status.as_ref();
+    let ha = status.and_then(|status| status.ha.as_ref());
+    let is_initialized = ha.is_some_and(|ha| ha.primary.is_some() || ha.bootstrap.is_some());
+    let restore = status.and_then(|status| status.restore.as_ref());
+    cluster.spec.restore.is_some() && !is_initialized && !restore.is_some_and(has_data)
+}
+
+fn has_data(status: &RestoreStatus) -> bool {
+    matches!(
+        status.phase,
+        RestorePhase::Initializing | RestorePhase::Succeeded
+    )
+}
+
+/// What is known about a cluster with `spec.restore`.
+#[derive(Debug, Clone)]
+pub(super) struct RestoreSnapshot {
+    pub now: i64,
+    pub cluster: Arc<MySQLCluster>,
+    /// The PVCs with the cluster's name, including those of a deleted cluster.
+    pub pvcs: Vec<Arc<PersistentVolumeClaim>>,
+    pub has_instance_pods: bool,
+    pub job: Option<ObservedJob>,
+    /// Identifies the spec from which the next Job would be built.
+    pub spec_hash: Option<String>,
+    /// Why the last Job or PVC could not be created.
+    pub create_error: Option<String>,
+}
+
+impl RestoreSnapshot {
+    fn pvc_name(&self) -> String {
+        names::pvc(&self.cluster.name_any(), 0, 0)
+    }
+
+    fn pvc(&self) -> Option<&PersistentVolumeClaim> {
+        let name = self.pvc_name();
+        let pvc = self.pvcs.iter().find(|pvc| pvc.name_any() == name);
+        pvc.map(|pvc| &**pvc)
+            .filter(|pvc| is_cluster_pvc(&self.cluster, pvc))
+    }
+
+    /// Also recognizes a cluster that has run before but has lost its status.
+    fn has_started(&self) -> bool {
+        let has_role = self
+            .pvc()
+            .is_some_and(|it| it.labels().contains_key(labels::ROLE));
+        !awaits_restore(&self.cluster) || self.has_instance_pods || has_role
+    }
+
+    fn stored(&self) -> Option<&RestoreStatus> {
+        self.cluster.status.as_ref()?.restore.as_ref()
+    }
+
+    fn recreate_advice(&self) -> String {
+        let name = self.cluster.name_any();
+        let pvc = self.pvc_name();
+        format!("Delete MySQLCluster {name} and PVC {pvc}, then create the cluster again")
+    }
+}
+
+/// The new status and the steps to take.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct RestorePlan {
+    pub status: RestoreStatus,
+    pub state: ConditionState,
+    pub steps: Vec<Step>,
+}
+
+/// `previous` is the last report, which may not be stored yet.
+pub(super) fn plan_restore(snapshot: &RestoreSnapshot, previous: &BackupReport) -> RestorePlan {
+    let status = previous.restore.clone().unwrap_or_default();
+    let condition = previous.condition(RESTORED);
+    let unchanged = RestorePlan {
+        state: condition.map_or_else(
+            || running(snapshot, STARTING),
+            ConditionState::from_condition,
+        ),
+        status: status.clone(),
+        steps: Vec::new(),
+    };
+    let is_stored = snapshot.stored() == Some(&status);
+    let delete_job = snapshot
+        .job
+        .iter()
+        .filter(|_| is_stored)
+        .map(Step::delete_job);
+    // This precedes `has_started`: the phase Initializing would rule out a later restore.
+    if let Some(state) = earlier_cluster_blocker(snapshot).filter(|_| !has_data(&status)) {
+        return RestorePlan {
+            status: RestoreStatus {
+                failures: status.failures,
+                ..RestoreStatus::default()
+            },
+            state,
+            steps: snapshot.job.iter().map(Step::delete_job).collect(),
+        };
+    }
+    if has_data(&status) || snapshot.has_started() {
+        let steps = delete_job.collect();
+        return RestorePlan {
+            steps,
+            ..after_restore(snapshot, status)
+        };
+    }
+    let failures = status.failures.unwrap_or(0);
+    let mut plan = match &snapshot.job {
+        Some(job) if job.is_obsolete(snapshot.spec_hash.as_deref()) => RestorePlan {
+            steps: vec![Step::delete_job(job)],
+            ..unchanged.clone()
+        },
+        Some(job) if job.subject.parse().is_ok_and(|it: u32| it > failures) => {
+            follow_job(snapshot, job, unchanged.clone())
+        }
+        Some(_) => {
+            return RestorePlan {
+                steps: delete_job.collect(),
+                ..unchanged
+            };
+        }
+        None => start_job(snapshot, unchanged.clone()),
+    };
+    // A retry keeps reporting the failure until it makes progress.
+    let is_starting = plan.status.stage.as_deref().is_none_or(|it| it == STARTING);
+    let is_retry = failures > 0 && condition.is_some_and(is_false) && !has_data(&plan.status);
+    if is_retry && is_starting && plan.state.status.is_none() {
+        plan.state = unchanged.state;
+    }
+    plan
+}
+
+fn start_job(snapshot: &RestoreSnapshot, mut plan: RestorePlan) -> RestorePlan {
+    let retry_at = to_seconds(plan.status.retry_at.as_ref());
+    let is_due = retry_at.is_some_and(|at| snapshot.now >= at)
+        || has_spec_changed(
+            plan.status.spec_hash.as_deref(),
+            snapshot.spec_hash.as_deref(),
+        );
+    if plan.status.phase == RestorePhase::Failed && !is_due {
+        return plan;
+    }
+    let failures = plan.status.failures;
+    let pending = |state| RestorePlan {
+        status: RestoreStatus {
+            failures,
+            ..RestoreStatus::default()
+        },
+        state,
+        steps: Vec::new(),
+    };
+    if let Some(state) = start_blocker(snapshot) {
+        return pending(state);
+    }
+    if let Some(error) = &snapshot.create_error {
+        let message = format!("The restore cannot start. {error}");
+        plan = pending(ConditionState::new(Some(false), "JobNotCreated", message));
+    } else if plan.status.phase == RestorePhase::Pending {
+        plan.state = running(snapshot, STARTING);
+    }
+    plan.steps.push(match snapshot.pvc() {
+        Some(_) => Step::StartRestoreJob {
+            attempt: failures.unwrap_or(0) + 1,
+        },
+        None => Step::CreateFirstPvc,
+    });
+    plan
+}
+
+fn start_blocker(snapshot: &RestoreSnapshot) -> Option<ConditionState> {
+    let cluster = &snapshot.cluster;
+    if cluster.spec.paused || cluster.spec.offline {
+        let message = "The restore starts when spec.paused and spec.offline are false.";
+        return Some(ConditionState::new(None, "Suspended", message));
+    }
+    let needed = |name: &String| {
+        let ordinals = 0..u32::try_from(cluster.spec.replicas).unwrap_or(1);
+        ordinals
+            .map(|it| names::pvc(&cluster.name_any(), it, 0))
+            .any(|it| it == *name)
+    };
+    let foreign = snapshot
+        .pvcs
+        .iter()
+        .filter(|it| !is_cluster_pvc(cluster, it));
+    volume_exists(foreign.map(|it| it.name_any()).filter(needed))
+}
+
+/// A cluster that a tool such as Velero has recreated still has its `spec.restore`, but must use
+/// the volumes that came back with it.
+fn earlier_cluster_blocker(snapshot: &RestoreSnapshot) -> Option<ConditionState> {
+    let cluster = &snapshot.cluster;
+    if !awaits_restore(cluster) {
+        return None;
+    }
+    if is_adoption_requested(cluster) {
+        let message = "spec.restore is ignored, because the cluster adopts existing volumes.";
+        return Some(ConditionState::new(None, "Suspended", message));
+    }
+    let pvcs = snapshot.pvcs.iter();
+    let foreign = pvcs.filter(|it| has_foreign_data(cluster, it));
+    volume_exists(foreign.map(|it| it.name_any()))
+}
+
+fn volume_exists(pvcs: impl Iterator<Item = String>) -> Option<ConditionState> {
+    let pvcs: Vec<String> = pvcs.collect();
+    let message = format!(
+        "The restore cannot start, because PVCs of a deleted cluster with this name exist: {}. A \
+         restore does not overwrite them. Use their data with kubectl katazuke adopt, restore \
+         under another name or, if their data is no longer needed, delete them.",
+        pvcs.join(", ")
+    );
+    (!pvcs.is_empty()).then(|| ConditionState::new(Some(false), "VolumeExists", message))
+}
+
+fn follow_job(
+    snapshot: &RestoreSnapshot,
+    job: &ObservedJob,
+    unchanged: RestorePlan,
+) -> RestorePlan {
+    let failures = unchanged.status.failures;
+    let in_stage = |stage: &str, percent| RestorePlan {
+        status: RestoreStatus {
+            phase: RestorePhase::Running,
+            stage: Some(stage.to_owned()),
+            percent,
+            failures,
+            ..RestoreStatus::default()
+        },
+        state: running(snapshot, &describe_stage(stage, percent)),
+        steps: Vec::new(),
+    };
+    let has_progress = unchanged
+        .status
+        .stage
+        .as_ref()
+        .is_some_and(|it| it != STARTING);
+    match &job.state {
+        JobState::Stuck(message) => RestorePlan {
+            state: ConditionState::new(
+                Some(false),
+                POD_NOT_STARTED,
+                format!("The restore is waiting. {message}"),
+            ),
+            ..in_stage(STARTING, None)
+        },
+        JobState::Running(Some(progress)) => in_stage(&progress.stage, coarse_percent(progress)),
+        JobState::Running(None) if has_progress => unchanged,
+        JobState::Starting | JobState::Running(None) => in_stage(STARTING, None),
+        JobState::Finished { result, retry } => match result {
+            JobResult::Restored(summary) => {
+                let status = RestoreStatus {
+                    failures,
+                    result: Some(restore_result(snapshot, summary)),
+                    ..RestoreStatus::default()
+                };
+                after_restore(snapshot, status)
+            }
+            JobResult::Failed(problem) => failed(snapshot, job, problem, *retry, failures),
+            JobResult::BackedUp(_) => {
+                let problem = Problem {
+                    reason: "JobCrashed".to_owned(),
+                    message: "The Job reported no restore.".to_owned(),
+                };
+                failed(snapshot, job, &problem, *retry, failures)
+            }
+        },
+    }
+}
+
+fn running(snapshot: &RestoreSnapshot, stage: &str) -> ConditionState {
+    let source = snapshot
+        .cluster
+        .spec
+        .restore
+        .as_ref()
+        .map_or("", |restore| restore.cluster.as_str());
+    let message = format!("Restoring the data of {source} ({stage}). Instances start afterwards.");
+    ConditionState::new(None, "Restoring", message)
+}
+
+fn failed(
+    snapshot: &RestoreSnapshot,
+    job: &ObservedJob,
+    problem: &Problem,
+    retry: Retry,
+    earlier_failures: Option<u32>,
+) -> RestorePlan {
+    let failures = earlier_failures.unwrap_or(0) + 1;
+    // A restore can cause its own eviction, so only the first interruptions are retried at once.
+    let counted = if retry == Retry::Promptly {
+        failures.saturating_sub(2).max(1)
+    } else {
+        failures
+    };
+    let delays = RETRY_DELAY_SECONDS.into_iter().zip(1..=counted);
+    let (retry_at, action) = match retry {
+        Retry::Promptly | Retry::MayHelp => (
+            delays
+                .last()
+                .map(|(delay, _)| to_time(snapshot.now + delay)),
+            "The restore is retried automatically.".to_owned(),
+        ),
+        Retry::Useless => (
+            None,
+            format!(
+                "The restore is tried again only when the spec changes, such as spec.image or \
+                 spec.config. {} if spec.restore must change.",
+                snapshot.recreate_advice()
+            ),
+        ),
+    };
+    let message = format!(
+        "The restore failed, so no instance is started. {} {action}",
+        sentence(&problem.message)
+    );
+    RestorePlan {
+        status: RestoreStatus {
+            phase: RestorePhase::Failed,
+            failures: Some(failures),
+            retry_at,
+            spec_hash: job.spec_hash.clone(),
+            ..RestoreStatus::default()
+        },
+        state: ConditionState::new(Some(false), &problem.reason, message),
+        steps: Vec::new(),
+    }
+}
+
+fn restore_result(snapshot: &RestoreSnapshot, summary: &RestoreSummary) -> RestoreResult {
+    RestoreResult {
+        backup: summary.backup.clone(),
+        gtids: summary.gtids.clone(),
+        replayed_transactions: summary.replayed_transactions,
+        recovered_until: Some(to_time(summary.recovered_until)),
+        seconds: summary.seconds,
+        volume_uid: snapshot
+            .pvc()
+            .and_then(ResourceExt::uid)
+            .unwrap_or_default(),
+        warnings: summary.warnings.clone(),
+    }
+}
+
+/// The data is on the volume. The restore has succeeded once the HA record names a primary.
+fn after_restore(snapshot: &RestoreSnapshot, status: RestoreStatus) -> RestorePlan {
+    let ha = snapshot
+        .cluster
+        .status
+        .as_ref()
+        .and_then(|it| it.ha.as_ref());
+    let has_primary = ha.is_some_and(|ha| ha.primary.is_some());
+    let is_replaced = status.result.as_ref().is_some_and(|result| {
+        snapshot.pvc().and_then(ResourceExt::uid).as_ref() != Some(&result.volume_uid)
+    });
+    let (phase, state) = if has_primary || status.phase == RestorePhase::Succeeded {
+        let message = success_message(status.result.as_ref());
+        (
+            RestorePhase::Succeeded,
+            ConditionState::new(Some(true), "Restored", message),
+        )
+    } else if is_replaced {
+        let message = format!(
+            "PVC {} was deleted after the restore, so the cluster cannot start. {}.",
+            snapshot.pvc_name(),
+            snapshot.recreate_advice()
+        );
+        (
+            RestorePhase::Initializing,
+            ConditionState::new(Some(false), "VolumeLost", message),
+        )
+    } else {
+        let message = "The data is restored, and the first instance is starting.";
+        (
+            RestorePhase::Initializing,
+            ConditionState::new(None, "Initializing", message),
+        )
+    };
+    RestorePlan {
+        status: RestoreStatus {
+            phase,
+            failures: status.failures,
+            result: status.result,
+            ..RestoreStatus::default()
+        },
+        state,
+        steps: Vec::new(),
+    }
+}
+
+fn success_message(result: Option<&RestoreResult>) -> String {
+    let Some(result) = result else {
+        return "The cluster is initialized. spec.restore can be removed.".to_owned();
+    };
+    let until = result
+        .recovered_until
+        .as_ref()
+        .map_or(String::new(), |time| format!(", up to {}", time.0));
+    let mut sentences = vec![format!(
+        "Restored backup {} and {} later transactions{until}.",
+        result.backup, result.replayed_transactions
+    )];
+    sentences.extend(result.warnings.iter().map(|warning| sentence(warning)));
+    sentences.join(" ")
+}
+
+/// The Events for a change of the report.
+pub(super) fn events(previous: &BackupReport, plan: &RestorePlan) -> Vec<ClusterEvent> {
+    let before = previous.restore.clone().unwrap_or_default();
+    let event = |reason| ClusterEvent::new(reason, plan.state.message.clone());
+    let was_false = previous.condition(RESTORED).is_some_and(is_false);
+    let is_new_problem = plan.state.status == Some(false) && !was_false;
+    if plan.status.failures > before.failures || is_new_problem {
+        return vec![event(EventReason::RestoreFailed)];
+    }
+    match plan.status.phase {
+        RestorePhase::Running if before.phase == RestorePhase::Pending => {
+            vec![event(EventReason::RestoreStarted)]
+        }
+        RestorePhase::Succeeded if before.phase != RestorePhase::Succeeded => {
+            let warnings = plan
+                .status
+                .result
+                .iter()
+                .flat_map(|it| &it.warnings)
+                .map(|it| ClusterEvent::new(EventReason::RestoreWarning, it));
+            [event(EventReason::RestoreSucceeded)]
+                .into_iter()
+                .chain(warnings)
+                .collect()
+        }
+        RestorePhase::Pending
+        | RestorePhase::Running
+        | RestorePhase::Failed
+        | RestorePhase::Initializing
+        | RestorePhase::Succeeded => Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,486 @@
+//! Executes planned actions against agents and the Kubernetes API.
+//!
+//! Failed actions are not retried here: the next pass observes the result and plans again.
+
+pub(crate) mod backoff;
+pub(crate) mod commands;
+mod outcome;
+pub(crate) mod pvcs;
+pub(crate) mod results;
+
+use api::{HaRecord, MySQLCluster};
+use futures::future::join_all;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use katazuke_core::observed::Role;
+use katazuke_core::record::{Ordinal, Record};
+use katazuke_core::{Action, AgentCommand, Judgement, Observed, Situation};
+use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
+use kube::{Api, Client, ResourceExt};
+use manifests::{ConflictPolicy, FieldManager, names};
+use serde_json::json;
+use tokio::time::Instant;
+use wire::CommandOutcome;
+
+use super::error::ActionError;
+use super::observe::labels_for_role;
+use crate::agents::{AgentClient, AgentPool, AgentRequestError};
+use crate::cluster::adoption::is_adoption_requested;
+use crate::cluster::crd_check::MissingCrdFields;
+use crate::cluster::endpoints::FallbackEndpointSlice;
+use crate::cluster::pvc_usage::is_cluster_pvc;
+use crate::cluster::record;
+use crate::cluster::resources::ValidatedSpec;
+use crate::cluster::{label_repair, role_labels};
+use crate::context::{Context, object_reference};
+use crate::k8s::merge::merge_patch;
+use crate::k8s::ownership::is_created_by;
+use crate::k8s::write_limits::ObjectPath;
+use crate::metrics::{CommandLabels, CommandOutcomeLabels};
+use commands::ClusterIdentity;
+pub(super) use outcome::ActionOutcome;
+use pvcs::PvcRef;
+
+/// The inputs shared by all actions of one pass.
+pub(super) struct ActionContext<'a> {
+    /// Caches and metrics.
+    pub context: &'a Context,
+    /// The client with this cluster's priority.
+    pub client: &'a Client,
+    /// The MySQLCluster as read from the API server, bypassing the cache.
+    pub cluster: &'a MySQLCluster,
+    /// The snapshot on which the plan is based.
+    pub observed: &'a Observed,
+    pub judgement: &'a Judgement,
+    pub agents: &'a AgentPool,
+    /// The last valid spec.
+    pub valid_spec: Option<&'a ValidatedSpec>,
+}
+
+/// An action and its result.
+pub(super) struct ExecutedAction<'a> {
+    pub action: &'a Action,
+    pub result: Result<ActionOutcome, ActionError>,
+    pub started_at: Instant,
+    pub finished_at: Instant,
+}
+
+impl ExecutedAction<'_> {
+    /// Whether the CRD schema or a webhook prevents storing the HA record unchanged. An immediate
+    /// retry would fail the same way.
+    pub(super) fn is_record_unstorable(&self) -> bool {
+        matches!(
+            self.result,
+            Err(ActionError::CrdOutdated(_) | ActionError::RecordMutated(_))
+        )
+    }
+}
+
+/// Executes the actions concurrently. The actions of a plan are independent.
+pub(super) async fn execute_actions<'a>(
+    ctx: &ActionContext<'_>,
+    actions: &'a [Action],
+) -> Vec<ExecutedAction<'a>> {
+    join_all(actions.iter().map(|action| async move {
+        let started_at = Instant::now();
+        let result = execute_action(ctx, action).await;
+        ExecutedAction {
+            action,
+            result,
+            started_at,
+            finished_at: Instant::now(),
+        }
+    }))
+    .await
+}
+
+async fn execute_action(
+    ctx: &ActionContext<'_>,
+    action: &Action,
+) -> Result<ActionOutcome, ActionError> {
+    match action {
+        Action::WriteRecord(record) => write_record(ctx, record).await,
+        Action::SendCommand { to, uuid, command } => send_command(ctx, *to, *uuid, command).await,
+        Action::SetRoleLabel { ordinal, role } => set_role_label(ctx, *ordinal, *role).await,
+        Action::SetFallbackEndpoint { to } => update_fallback_endpoints(ctx, *to).await,
+        Action::CreateInstance {
+            ordinal,
+            generation,
+        } => create_instance(ctx, *ordinal, *generation).await,
+        Action::DeletePod {
+            ordinal,
+            uid,
+            reason: _,
+        } => delete_pod(ctx, *ordinal, uid).await,
+        Action::RetainPvc {
+            ordinal,
+            generation,
+            uid,
+            gtids,
+            reason,
+        } => {
+            let pvc = pvc_ref(*ordinal, *generation, uid);
+            pvcs::retain_pvc(ctx, &pvc, gtids.as_ref(), reason).await
+        }
+        Action::ReusePvc {
+            ordinal,
+            generation,
+            uid,
+        } => pvcs::reuse_pvc(ctx, &pvc_ref(*ordinal, *generation, uid)).await,
+        Action::DeletePvc(deletable) => pvcs::delete_pvc(ctx, deletable).await,
+    }
+}
+
+fn pvc_ref(ordinal: Ordinal, generation: u32, uid: &str) -> PvcRef<'_> {
+    PvcRef {
+        ordinal,
+        generation,
+        uid,
+    }
+}
+
+/// Writes the HA record with compare-and-swap on the resource version (R1).
+///
+/// Field validation is strict. Otherwise an outdated CRD would silently prune unknown fields and
+/// the operator would repeat the write forever.
+async fn write_record(
+    ctx: &ActionContext<'_>,
+    record: &Record,
+) -> Result<ActionOutcome, ActionError> {
+    let api = cluster_api(ctx);
+    let name = ctx.cluster.name_any();
+    let desired = record::to_status(record);
+    let from = serde_json::to_value(stored_ha_record(ctx.cluster)).unwrap_or_default();
+    let to = serde_json::to_value(&desired).unwrap_or_default();
+    let Some(patch) = merge_patch(&from, &to) else {
+        return Ok(ActionOutcome::Applied);
+    };
+    // Full status updates are deferred during a failover. Include the situation here so that it
+    // does not show the state before the failover.
+    let Judgement { situation, why } = ctx.judgement;
+    let status = if *situation == Situation::FailingOver {
+        json!({"ha": patch, "situation": situation.as_str(), "why": why})
+    } else {
+        json!({"ha": patch})
+    };
+    let patch = json!({
+        "metadata": {"resourceVersion": ctx.cluster.resource_version()},
+        "status": status,
+    });
+    let params = PatchParams {
+        field_manager: Some(FieldManager::Status.name().to_owned()),
+        ..PatchParams::default()
+    };
+    let params = params.validation_strict();
+    match api.patch_status(&name, &params, &Patch::Merge(patch)).await {
+        Ok(cluster) if stored_ha_record(&cluster) == Some(&desired) => {
+            Ok(ActionOutcome::RecordWritten(Box::new(cluster)))
+        }
+        Ok(cluster) => Err(ActionError::RecordMutated(Box::new(cluster))),
+        Err(kube::Error::Api(status)) if status.code == 409 => Err(ActionError::RecordConflict),
+        Err(kube::Error::Api(status)) => {
+            Err(match MissingCrdFields::from_strict_error(&status.message) {
+                Some(unknown) => ActionError::CrdOutdated(unknown),
+                None => ActionError::WriteRecord(kube::Error::Api(status)),
+            })
+        }
+        Err(error) => Err(ActionError::WriteRecord(error)),
+    }
+}
+
+fn stored_ha_record(cluster: &MySQLCluster) -> Option<&HaRecord> {
+    cluster.status.as_ref()?.ha.as_ref()
+}
+
+async fn send_command(
+    ctx: &ActionContext<'_>,
+    to: Ordinal,
+    uuid: Option<gtid::Uuid>,
+    agent_command: &AgentCommand,
+) -> Result<ActionOutcome, ActionError> {
+    let cluster = ClusterIdentity {
+        name: &ctx.observed.cluster,
+        namespace: &ctx.cluster.namespace().unwrap_or_default(),
+        uid: ctx.cluster.metadata.uid.as_deref().unwrap_or_default(),
+    };
+    let request = commands::build_request(&cluster, ctx.observed, to, uuid, agent_command);
+    let client = ctx
+        .agents
+        .client(to)
+        .ok_or(AgentRequestError::NotConnected(to))?;
+    if matches!(agent_command, AgentCommand::Freeze { .. }) {
+        let members = ctx
+            .observed
+            .record
+            .ackers
+            .iter()
+            .filter_map(|member| ctx.agents.client(member.ordinal));
+        members.for_each(AgentClient::expedite);
+    }
+    let sent_at = Instant::now();
+    let reply = client
+        .send_command(&request, commands::command_timeout(agent_command))
+        .await;
+    let metrics = &ctx.context.metrics;
+    let act = agent_command.name();
+    let latency = metrics
+        .command_duration
+        .get_or_create(&CommandLabels { act });
+    latency.observe(sent_at.elapsed().as_secs_f64());
+    let outcome = outcome_label(reply.as_ref().ok().map(|reply| &reply.outcome));
+    metrics
+        .commands
+        .get_or_create(&CommandOutcomeLabels { act, outcome })
+        .inc();
+    Ok(match reply?.outcome {
+        CommandOutcome::Done => ActionOutcome::Done,
+        CommandOutcome::Started => ActionOutcome::Started,
+        CommandOutcome::Refused { refusal, message } => ActionOutcome::Refused {
+            precondition: refusal,
+            message,
+        },
+        CommandOutcome::Failed { message } => ActionOutcome::Failed(message),
+    })
+}
+
+/// The `outcome` metric label; `None` means that the agent did not reply.
+pub(super) fn outcome_label(outcome: Option<&CommandOutcome>) -> &'static str {
+    match outcome {
+        Some(CommandOutcome::Done) => "done",
+        Some(CommandOutcome::Started) => "started",
+        Some(CommandOutcome::Refused { .. }) => "refused",
+        Some(CommandOutcome::Failed { .. }) => "failed",
+        None => "unreachable",
+    }
+}
+
+/// Sets the role label. It routes client traffic, so field ownership is forced.
+async fn set_role_label(
+    ctx: &ActionContext<'_>,
+    ordinal: Ordinal,
+    role: Option<Role>,
+) -> Result<ActionOutcome, ActionError> {
+    let api: Api<Pod> = namespaced_api(ctx);
+    let name = ctx.observed.name(ordinal);
+    let pod = ctx
+        .observed
+        .instances
+        .get(&ordinal)
+        .and_then(|instance| instance.pod.present());
+    let Some(pod) = pod else {
+        return Err(ActionError::PodReplaced);
+    };
+    let metrics = &ctx.context.metrics;
+    let object = ObjectPath {
+        resource: "pods".to_owned(),
+        namespace: ctx.cluster.namespace().unwrap_or_default(),
+        name: name.clone(),
+    };
+    if metrics
+        .writes
+        .write_delay(&object, Instant::now())
+        .is_some()
+    {
+        let namespace = object.namespace;
+        return Err(ActionError::RoleLabelRateLimited { namespace, name });
+    }
+    let labelled =
+        role_labels::set_role_labels(&api, (&name, &pod.uid), labels_for_role(role)).await;
+    let role_labels::RoleLabelUpdate {
+        previous_managers,
+        version,
+    } = labelled.map_err(ActionError::SetRole)?;
+    for manager in &previous_managers {
+        metrics.count_field_conflict(
+            "Pod",
+            role_labels::ROLE_LABEL_PATH,
+            manager,
+            ConflictPolicy::Take,
+        );
+    }
+    Ok(ActionOutcome::RoleLabelSet {
+        version,
+        previous_managers: previous_managers.join(", "),
+    })
+}
+
+async fn update_fallback_endpoints(
+    ctx: &ActionContext<'_>,
+    to: Option<Ordinal>,
+) -> Result<ActionOutcome, ActionError> {
+    let fallback = FallbackEndpointSlice {
+        client: ctx.client,
+        writes: &ctx.context.metrics.writes,
+        namespace: &ctx.cluster.namespace().unwrap_or_default(),
+        service: &names::primary_service(&ctx.observed.cluster),
+    };
+    let changed = match to {
+        Some(to) => {
+            let pod = ctx
+                .observed
+                .instances
+                .get(&to)
+                .and_then(|instance| instance.pod.present())
+                .ok_or(ActionError::PodReplaced)?;
+            fallback
+                .route_to_pod(&ctx.observed.name(to), &pod.uid)
+                .await?
+        }
+        None => fallback.delete().await?,
+    };
+    Ok(if changed {
+        ActionOutcome::Applied
+    } else {
+        ActionOutcome::Unchanged
+    })
+}
+
+/// Creates the PVC if it is missing, then the Pod. The names are deterministic, so the API server
+/// rejects duplicates.
+async fn create_instance(
+    ctx: &ActionContext<'_>,
+    ordinal: Ordinal,
+    generation: u32,
+) -> Result<ActionOutcome, ActionError> {
+    let spec = ctx.valid_spec.ok_or(ActionError::NoValidSpec)?;
+    let params = PostParams {
+        field_manager: Some(FieldManager::Pods.name().to_owned()),
+        ..PostParams::default()
+    };
+    ensure_pvc(ctx, spec, ordinal, generation).await?;
+    let pod = spec.pod(ordinal, generation);
+    let api: Api<Pod> = namespaced_api(ctx);
+    match api.create(&params, &pod).await {
+        Ok(_) => Ok(ActionOutcome::Applied),
+        Err(kube::Error::Api(status)) if status.reason == "AlreadyExists" => {
+            handle_existing_pod(ctx, &api, &pod).await
+        }
+        Err(source) => Err(ActionError::Create {
+            object: format!("Pod {}", pod.name_any()),
+            source,
+        }),
+    }
+}
+
+/// Handles a Pod that exists but is not cached. Either the cache is stale, or the Pod lost its
+/// selector labels, which are then restored.
+async fn handle_existing_pod(
+    ctx: &ActionContext<'_>,
+    api: &Api<Pod>,
+    desired: &Pod,
+) -> Result<ActionOutcome, ActionError> {
+    let name = desired.name_any();
+    let failed = |source| ActionError::Create {
+        object: format!("Pod {name}"),
+        source,
+    };
+    let Some(live) = api.get_opt(&name).await.map_err(failed)? else {
+        return Ok(ActionOutcome::Unchanged);
+    };
+    let uid = ctx.cluster.metadata.uid.as_deref().unwrap_or_default();
+    if live.metadata.deletion_timestamp.is_some() {
+        return Ok(ActionOutcome::Unchanged);
+    }
+    if !is_created_by(&live, uid) {
+        return Err(ActionError::ForeignPod { name });
+    }
+    let event = label_repair::restore_labels(api, &live, desired.labels()).await;
+    if let Some(event) = event.map_err(failed)? {
+        ctx.context
+            .events
+            .publish(&object_reference(ctx.cluster), event);
+    }
+    Ok(ActionOutcome::Unchanged)
+}
+
+/// Creates the PVC with server-side apply, so that the same field manager can update it later. An
+/// existing PVC may hold data and is left unchanged.
+async fn ensure_pvc(
+    ctx: &ActionContext<'_>,
+    spec: &ValidatedSpec,
+    ordinal: Ordinal,
+    generation: u32,
+) -> Result<(), ActionError> {
+    let pvc = spec.pvc(ordinal, generation);
+    let name = pvc.name_any();
+    let failed = |source| ActionError::Create {
+        object: format!("PVC {name}"),
+        source,
+    };
+    let api: Api<PersistentVolumeClaim> = namespaced_api(ctx);
+    if let Some(present) = api.get_opt(&name).await.map_err(failed)? {
+        return check_pvc_usable(ctx, ordinal, &present);
+    }
+    let params = PatchParams::apply(FieldManager::Volumes.name());
+    let pvc = pvcs::size_new_pvc(ctx, &spec.cluster().storage, pvc)
+        .await
+        .map_err(failed)?;
+    let pvc = crate::cluster::resources::to_apply_patch(&pvc);
+    api.patch(&name, &params, &Patch::Apply(&pvc))
+        .await
+        .map_err(failed)?;
+    Ok(())
+}
+
+/// Rejects a terminating PVC, whose data is about to be lost, and a PVC from an earlier cluster of
+/// the same name. The latter is allowed if the HA record lists the instance, so that a restored
+/// status can continue with its original volumes.
+fn check_pvc_usable(
+    ctx: &ActionContext<'_>,
+    ordinal: Ordinal,
+    pvc: &PersistentVolumeClaim,
+) -> Result<(), ActionError> {
+    let name = pvc.name_any();
+    if pvc.metadata.deletion_timestamp.is_some() {
+        return Err(ActionError::PvcTerminating { name });
+    }
+    let record = &ctx.observed.record;
+    let recorded = record.acker(ordinal).is_some() || record.primary_ordinal() == Some(ordinal);
+    // Before bootstrap, any PVC may be mounted for inspection unless adoption is requested.
+    let may_inspect = record.primary.is_none() && !is_adoption_requested(ctx.cluster);
+    if is_cluster_pvc(ctx.cluster, pvc) || recorded || may_inspect {
+        Ok(())
+    } else {
+        Err(ActionError::ForeignPvc { name })
+    }
+}
+
+/// Deletes the Pod if it still has the observed UID.
+async fn delete_pod(
+    ctx: &ActionContext<'_>,
+    ordinal: Ordinal,
+    uid: &str,
+) -> Result<ActionOutcome, ActionError> {
+    let api: Api<Pod> = namespaced_api(ctx);
+    let name = ctx.observed.name(ordinal);
+    let Some(pod) = api.get_opt(&name).await.map_err(ActionError::DeletePod)? else {
+        return Ok(ActionOutcome::Applied);
+    };
+    if pod.uid().as_deref() != Some(uid) {
+        return Err(ActionError::PodReplaced);
+    }
+    pvcs::check_no_newly_terminating_pvc(ctx, ordinal, &pod).await?;
+    let params = DeleteParams::default().preconditions(Preconditions {
+        uid: pod.uid(),
+        resource_version: pod.resource_version(),
+    });
+    match api.delete(&name, &params).await {
+        Ok(_) => Ok(ActionOutcome::Applied),
+        Err(kube::Error::Api(status)) if status.code == 404 => Ok(ActionOutcome::Applied),
+        // The Pod changed after it was read. The next pass retries.
+        Err(kube::Error::Api(status)) if status.code == 409 => Ok(ActionOutcome::Unchanged),
+        Err(error) => Err(ActionError::DeletePod(error)),
+    }
+}
+
+fn cluster_api(ctx: &ActionContext<'_>) -> Api<MySQLCluster> {
+    let namespace = ctx.cluster.namespace().unwrap_or_default();
+    Api::namespaced(ctx.client.clone(), &namespace)
+}
+
+pub(super) fn namespaced_api<K>(ctx: &ActionContext<'_>) -> Api<K>
+where
+    K: kube::Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>,
+{
+    let namespace = ctx.cluster.namespace().unwrap_or_default();
+    Api::namespaced(ctx.client.clone(), &namespace)
+}

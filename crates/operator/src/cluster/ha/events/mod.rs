@@ -1,0 +1,426 @@
+//! Derives events from HA record updates, action results and instance changes, without I/O.
+
+mod actions;
+mod approvals;
+mod autonomous;
+mod manual_fence;
+mod pvcs;
+mod rollback;
+pub(super) mod rollback_archives;
+mod self_fence;
+mod situations;
+
+use std::collections::BTreeMap;
+
+use katazuke_core::conditions::InstanceReport;
+use katazuke_core::observed::{Comparison, SourceState};
+use katazuke_core::record::{
+    Ordinal, Record, Transition, TransitionPhase, TransitionType, request_id,
+};
+use katazuke_core::replication::standby::source_link;
+use katazuke_core::replication::switchover::switchover_cause;
+use katazuke_core::storage::terminating_pvc::has_data_on_terminating_pvc;
+use katazuke_core::{Judgement, Observed};
+
+use crate::events::{ClusterEvent, EventReason};
+
+pub(super) use actions::action_event;
+pub(super) use approvals::{is_record_rebuilt, rejected_annotation_event};
+pub(super) use manual_fence::{FENCED, fenced_instances_from_status};
+use pvcs::pending_deletion_events;
+pub(super) use situations::situation_change_event;
+
+/// An event for the MySQLCluster and, optionally, one of its Pods.
+#[derive(Debug, PartialEq)]
+pub(super) struct HaEvent {
+    /// The instance whose Pod also receives the event.
+    pub instance: Option<Ordinal>,
+    pub event: ClusterEvent,
+}
+
+fn cluster_event(reason: EventReason, message: impl Into<String>) -> HaEvent {
+    HaEvent {
+        instance: None,
+        event: ClusterEvent::new(reason, message),
+    }
+}
+
+fn instance_event(ordinal: Ordinal, reason: EventReason, message: impl Into<String>) -> HaEvent {
+    HaEvent {
+        instance: Some(ordinal),
+        event: ClusterEvent::new(reason, message),
+    }
+}
+
+/// Returns the events for an HA record update.
+pub(super) fn record_update_events(
+    observed: &Observed,
+    judgement: &Judgement,
+    after: &Record,
+) -> Vec<HaEvent> {
+    let before = &observed.record;
+    if is_record_rebuilt(before, after) {
+        return approvals::record_rebuilt_events(observed, before, after);
+    }
+    let mut events = transition_events(observed, judgement, before.transition.as_ref(), after);
+    let from = before.primary_ordinal();
+    let to = after.primary_ordinal();
+    match (&before.primary, &after.primary) {
+        (None, Some(primary)) => events.push(cluster_event(
+            EventReason::ClusterBootstrapped,
+            format!(
+                "The cluster was bootstrapped with {} as its first primary.",
+                observed.name(primary.ordinal)
+            ),
+        )),
+        (Some(old), Some(new)) if old.uuid != new.uuid => events.push(instance_event(
+            new.ordinal,
+            EventReason::PrimaryElected,
+            format!(
+                "{} was elected primary, replacing {} (epoch {}).",
+                instance_name_or_none(observed, to),
+                instance_name_or_none(observed, from),
+                after.epoch
+            ),
+        )),
+        (Some(_), Some(_) | None) | (None, None) => {}
+    }
+    if after.handled_requests != before.handled_requests && from == to && after.transition.is_none()
+    {
+        let id = after
+            .handled_requests
+            .last()
+            .map_or("", |last| request_id(last));
+        events.push(cluster_event(
+            EventReason::SwitchoverRefused,
+            format!(
+                "Switchover request {id} was rejected. {}",
+                rejection_reason(observed, judgement)
+            ),
+        ));
+    }
+    events.extend(approvals::applied_approval_events(before, after));
+    events.extend(durability_change_event(before, after));
+    events.extend(promotion_event(observed, after));
+    events.extend(pending_deletion_events(observed, after));
+    events.extend(acker_change_events(observed, judgement, before, after));
+    events
+}
+
+fn promotion_event(observed: &Observed, after: &Record) -> Option<HaEvent> {
+    let link = source_link(observed).filter(|_| observed.record.standby && !after.standby)?;
+    let message = if link.state == SourceState::CaughtUp {
+        "The standby was promoted with all transactions of its read-only source."
+    } else {
+        "The standby was promoted by force. It may lack transactions of its source. Make sure \
+             that no application still writes to the source."
+    };
+    Some(cluster_event(EventReason::StandbyPromoted, message))
+}
+
+/// Reports a difference from the source once. `reported` is the result seen in the last pass.
+pub(super) fn source_difference_event(
+    observed: &Observed,
+    reported: &mut Option<String>,
+) -> Option<HaEvent> {
+    let Comparison::Different(result) = source_link(observed)?.comparison.as_ref()? else {
+        *reported = None;
+        return None;
+    };
+    (reported.replace(result.clone()).as_ref() != Some(result)).then(|| {
+        let message = format!(
+            "The standby's data differs from the source's, so it cannot be promoted without \
+             force. Result: {result}"
+        );
+        cluster_event(EventReason::SourceDiffers, message)
+    })
+}
+
+fn durability_change_event(before: &Record, after: &Record) -> Option<HaEvent> {
+    (before.primary.is_some() && before.acknowledge != after.acknowledge).then(|| {
+        let message = format!(
+            "The durability level changed to {} (previously {}).",
+            after.acknowledge.name(),
+            before.acknowledge.name()
+        );
+        cluster_event(EventReason::DurabilityChanged, message)
+    })
+}
+
+fn transition_events(
+    observed: &Observed,
+    judgement: &Judgement,
+    before: Option<&Transition>,
+    after: &Record,
+) -> Vec<HaEvent> {
+    let events = match (before, &after.transition) {
+        (None, Some(started)) => transition_started_event(observed, judgement, started),
+        (
+            Some(previous),
+            Some(Transition {
+                step: TransitionPhase::Promoting,
+                kind: TransitionType::Failover,
+                ..
+            }),
+        ) if previous.step != TransitionPhase::Promoting => {
+            let kept = &after.watermark;
+            let message = format!(
+                "The semi-sync replicas are fenced, so the old primary can no longer confirm \
+                 commits. Preserved GTID set: {kept}"
+            );
+            Some(cluster_event(EventReason::AckersFenced, message))
+        }
+        (Some(ended), None) => transition_ended_event(observed, judgement, ended, after),
+        (Some(_), Some(_)) | (None, None) => None,
+    };
+    events.into_iter().collect()
+}
+
+fn instance_name_or_none(observed: &Observed, ordinal: Option<Ordinal>) -> String {
+    ordinal.map_or_else(|| "none".to_owned(), |ordinal| observed.name(ordinal))
+}
+
+fn transition_started_event(
+    observed: &Observed,
+    judgement: &Judgement,
+    started: &Transition,
+) -> Option<HaEvent> {
+    let id = &started.id;
+    let from = instance_name_or_none(observed, started.from);
+    match started.kind {
+        TransitionType::Failover => {
+            let message = format!("Failover from {from} started. {}", judgement.why);
+            Some(cluster_event(EventReason::FailoverStarted, message))
+        }
+        TransitionType::Switchover => {
+            let to = instance_name_or_none(observed, started.to);
+            let message = format!(
+                "Switchover from {from} to {to} started: {}.",
+                switchover_cause(id)
+            );
+            Some(cluster_event(EventReason::SwitchoverStarted, message))
+        }
+        TransitionType::Reconfigure => None,
+    }
+}
+
+/// Explains why a transition did not proceed, preferring the primary's own rejection message.
+fn rejection_reason(observed: &Observed, judgement: &Judgement) -> String {
+    let primary = observed.record.primary_ordinal();
+    let refusal = primary.and_then(|ordinal| observed.instances.get(&ordinal)?.rejection.as_ref());
+    match (refusal, &observed.request) {
+        (Some(refusal), _) => format!(
+            "The primary's agent rejected a command: {}.",
+            refusal.message.trim_end_matches('.')
+        ),
+        (None, Some(request)) if request.to.is_some() && request.to == primary => {
+            "The target instance is already the primary.".to_owned()
+        }
+        (None, Some(_) | None) => judgement.why.clone(),
+    }
+}
+
+fn transition_ended_event(
+    observed: &Observed,
+    judgement: &Judgement,
+    ended: &Transition,
+    after: &Record,
+) -> Option<HaEvent> {
+    let id = &ended.id;
+    let from = instance_name_or_none(observed, ended.from);
+    let primary = instance_name_or_none(observed, after.primary_ordinal());
+    let epoch = after.epoch;
+    let (reason, message) = match (ended.kind, ended.step) {
+        (TransitionType::Failover, TransitionPhase::Promoting) => (
+            EventReason::FailoverCompleted,
+            format!("Failover completed from {from} to {primary} (epoch {epoch})."),
+        ),
+        (TransitionType::Switchover, TransitionPhase::Promoting) => (
+            EventReason::SwitchoverCompleted,
+            format!(
+                "Switchover completed from {from} to {primary} (epoch {epoch}): {}.",
+                switchover_cause(id)
+            ),
+        ),
+        (
+            TransitionType::Failover | TransitionType::Switchover,
+            TransitionPhase::Fencing | TransitionPhase::Demoting | TransitionPhase::Removing,
+        ) => (
+            EventReason::TransitionAborted,
+            format!(
+                "Primary change {id} was aborted and {primary} remains the primary. {}",
+                rejection_reason(observed, judgement)
+            ),
+        ),
+        (
+            TransitionType::Reconfigure,
+            TransitionPhase::Fencing
+            | TransitionPhase::Demoting
+            | TransitionPhase::Removing
+            | TransitionPhase::Promoting,
+        ) => {
+            return None;
+        }
+    };
+    Some(cluster_event(reason, message))
+}
+
+fn acker_change_events(
+    observed: &Observed,
+    judgement: &Judgement,
+    before: &Record,
+    after: &Record,
+) -> Vec<HaEvent> {
+    let mut events = Vec::new();
+    for acker in after
+        .ackers
+        .iter()
+        .filter(|acker| !before.ackers.contains(acker))
+    {
+        events.push(instance_event(
+            acker.ordinal,
+            EventReason::InstanceRejoined,
+            format!(
+                "{} joined as a semi-sync replica.",
+                observed.name(acker.ordinal)
+            ),
+        ));
+    }
+    let changed_primary = before.primary_ordinal() != after.primary_ordinal();
+    for acker in before
+        .ackers
+        .iter()
+        .filter(|acker| after.acker(acker.ordinal).is_none())
+    {
+        if !changed_primary {
+            events.push(instance_event(
+                acker.ordinal,
+                EventReason::AckerRemoved,
+                format!(
+                    "{} was removed from the semi-sync replicas. The primary has blocked its \
+                     replication, and all acknowledged transactions are on at least {} of the \
+                     others. {}",
+                    observed.name(acker.ordinal),
+                    after.k,
+                    judgement.why
+                ),
+            ));
+        }
+    }
+    events
+}
+
+/// The state of an instance that is compared between passes to emit events.
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent flags, each with its own event"
+)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(super) struct InstanceEventState {
+    situation: &'static str,
+    cloning: bool,
+    job_failure: Option<String>,
+    pod_problem: Option<String>,
+    autonomous_resume: Option<String>,
+    scaling_down: bool,
+    fenced: bool,
+    pvc_terminating: bool,
+}
+
+/// Returns the events for instance changes since the previous pass.
+pub(super) fn instance_change_events(
+    observed: &Observed,
+    reports: &[InstanceReport],
+    previous_states: &mut BTreeMap<Ordinal, InstanceEventState>,
+) -> Vec<HaEvent> {
+    let mut events = Vec::new();
+    let mut current_states = BTreeMap::new();
+    for report in reports {
+        let ordinal = report.ordinal;
+        let name = observed.name(ordinal);
+        let agent = observed.agent(ordinal);
+        let pod = observed
+            .instances
+            .get(&ordinal)
+            .and_then(|instance| instance.pod.present());
+        let previous = previous_states.get(&ordinal).cloned().unwrap_or_default();
+        let state = InstanceEventState {
+            situation: report.situation,
+            cloning: agent
+                .and_then(|agent| agent.job.as_deref())
+                .is_some_and(|job| job.starts_with("Clone")),
+            job_failure: agent.and_then(|agent| agent.job_failure.clone()),
+            pod_problem: pod.and_then(|pod| pod.problem.clone()),
+            autonomous_resume: agent.and_then(|agent| agent.resumed_autonomously.clone()),
+            scaling_down: observed.is_surplus(ordinal),
+            fenced: manual_fence::is_fenced(observed, report, &previous),
+            pvc_terminating: has_data_on_terminating_pvc(observed, ordinal),
+        };
+        if state.situation == "ErrantUnproven" && previous.situation != "ErrantUnproven" {
+            events.push(instance_event(
+                ordinal,
+                EventReason::ErrantUnproven,
+                report.message.clone(),
+            ));
+        }
+        if previous.cloning && !state.cloning && agent.is_some() && state.job_failure.is_none() {
+            events.push(instance_event(
+                ordinal,
+                EventReason::InstanceCloned,
+                format!("{name} finished cloning."),
+            ));
+        }
+        events.extend(failure_events(ordinal, &name, &state, &previous));
+        events.extend(pvcs::scale_down_event(observed, ordinal, &state, &previous));
+        events.extend(pvcs::pvc_terminating_event(
+            observed, ordinal, &state, &previous,
+        ));
+        events.extend(autonomous::autonomous_resume_event(
+            ordinal, &name, &state, &previous,
+        ));
+        events.extend(manual_fence::fence_change_event(
+            &name, report, &state, &previous,
+        ));
+        current_states.insert(ordinal, state);
+    }
+    *previous_states = current_states;
+    events
+}
+
+/// Reports a new background job failure or Pod problem.
+fn failure_events(
+    ordinal: Ordinal,
+    name: &str,
+    state: &InstanceEventState,
+    previous: &InstanceEventState,
+) -> Vec<HaEvent> {
+    let mut events = Vec::new();
+    if let Some(failure) = state
+        .job_failure
+        .as_ref()
+        .filter(|_| state.job_failure != previous.job_failure)
+    {
+        events.push(instance_event(
+            ordinal,
+            EventReason::JobFailed,
+            format!("A background job failed on {name}: {failure}"),
+        ));
+    }
+    if let Some(problem) = state
+        .pod_problem
+        .as_ref()
+        .filter(|_| state.pod_problem != previous.pod_problem)
+    {
+        events.push(instance_event(
+            ordinal,
+            EventReason::InstanceTrouble,
+            format!("Pod {name} is not running: {problem}"),
+        ));
+    }
+    events
+}
+
+#[cfg(test)]
+mod drift_tests;
+#[cfg(test)]
+mod rollback_tests;
