@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use drills::bench::fleet::{FleetOptions, bench_fleet};
 use drills::bench::{BenchScenario, bench, table};
-use xtask::tests::{measure_backup, measure_idle, measure_migration, measure_rejoin};
+use xtask::bench::{measure_backup, measure_idle, measure_migration, measure_rejoin};
 
 use super::TaskResult;
 

@@ -2,15 +2,14 @@
 //! is a failure; steps are neither skipped nor retried.
 
 mod plan;
-mod process;
 mod report;
 mod step;
 mod tier;
 
 use std::time::Instant;
 
+pub use crate::process::StepError;
 pub use report::{StepReport, all_passed, table};
-pub use step::{StepError, measure_backup, measure_idle, measure_migration, measure_rejoin};
 pub use tier::{Scope, Tier};
 
 use step::Step;

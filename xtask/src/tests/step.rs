@@ -1,14 +1,11 @@
 //! One step of a test run, and how it is executed.
 
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{Command, Stdio};
 
-use super::process::run_with_timeout;
-use testbed::cluster::{self, ClusterError};
-use testbed::host::{
-    HostError, Progress, cargo_command, current_executable, go_command, local_kube, node_modules,
-    project_root, run,
-};
-use testbed::image::{BuildProfile, ImageError, MysqlImage, Release, binary_dir, mysql_root};
+use crate::process::{StepError, cargo, run_with_timeout, with_mysqld, with_seaweedfs, xtask};
+use testbed::cluster;
+use testbed::host::{Progress, go_command, local_kube, node_modules, run};
+use testbed::image::{MysqlImage, mysql_root};
 use testbed::profile::Profile;
 
 /// A named action with a time limit.
@@ -50,25 +47,6 @@ pub(super) enum Fixture {
     MysqldAndStores,
     /// A new local cluster, so that a failed step cannot affect the next one.
     Cluster(Profile),
-}
-
-/// Why a step failed.
-#[derive(Debug, thiserror::Error)]
-pub enum StepError {
-    #[error("`{command}` failed ({status})")]
-    Failed { command: String, status: ExitStatus },
-    #[error("`{command}` did not finish within {minutes} minutes and was killed")]
-    TimedOut { command: String, minutes: u64 },
-    #[error("no test matches `{0}`; update xtask/src/tests/plan.rs")]
-    UnmatchedFilter(&'static str),
-    #[error("failed to run the step: {0}")]
-    Process(#[from] std::io::Error),
-    #[error("failed to prepare the MySQL image: {0}")]
-    Image(#[from] ImageError),
-    #[error("failed to take the local cluster down: {0}")]
-    Cluster(#[from] ClusterError),
-    #[error(transparent)]
-    Host(#[from] HostError),
 }
 
 /// Allows for compiling Kubernetes where no prebuilt binaries are available.
@@ -137,71 +115,6 @@ fn check_filters(filters: &[&'static str], listing: &str) -> Result<(), StepErro
         Some(filter) => Err(StepError::UnmatchedFilter(filter)),
         None => Ok(()),
     }
-}
-
-fn cargo(arguments: &str) -> Command {
-    in_project(cargo_command(), arguments)
-}
-
-fn xtask(arguments: &str) -> Result<Command, StepError> {
-    Ok(in_project(Command::new(current_executable()?), arguments))
-}
-
-fn in_project(mut command: Command, arguments: &str) -> Command {
-    command
-        .current_dir(project_root())
-        .args(arguments.split(' '));
-    command
-}
-
-fn with_mysqld(command: &mut Command, mysql: MysqlImage) -> Result<&mut Command, StepError> {
-    let root = mysql_root(mysql, &Progress::stderr())?;
-    Ok(command.env("KATAZUKE_MYSQL_ROOT", root))
-}
-
-fn with_seaweedfs(command: &mut Command) -> Result<&mut Command, StepError> {
-    Ok(command.env(
-        "KATAZUKE_SEAWEEDFS",
-        testbed::object_store::seaweedfs_program()?,
-    ))
-}
-
-/// `cargo xtask bench backup`: compares backups and restores with MySQL's own tools.
-pub fn measure_backup(megabytes: u64) -> Result<(), StepError> {
-    run_with_timeout(&mut cargo("build --release --workspace --bin katazuke"), 30)?;
-    let mut command = cargo("bench --profile dev --workspace --bench backup -- --megabytes");
-    with_seaweedfs(&mut command)?.arg(megabytes.to_string());
-    run_with_timeout(with_mysqld(&mut command, MysqlImage::default())?, 120)
-}
-
-/// `cargo xtask bench migrate`: compares the logical copy with an earlier release's and mydumper.
-pub fn measure_migration(megabytes: u64) -> Result<(), StepError> {
-    let mut command = cargo("bench --profile dev --workspace --bench migrate -- --megabytes");
-    command.arg(megabytes.to_string());
-    let current = binary_dir(BuildProfile::Release).join("katazuke");
-    command.arg("--current").arg(current);
-    command
-        .arg("--earlier")
-        .arg(Release::WITH_BACKUPS.program()?);
-    run_with_timeout(&mut cargo("build --release --workspace --bin katazuke"), 30)?;
-    run_with_timeout(with_mysqld(&mut command, MysqlImage::V8_4)?, 120)
-}
-
-/// `cargo xtask bench idle`: measures the CPU time of idle agents and their start-up.
-pub fn measure_idle(binary: Option<&std::path::Path>) -> Result<(), StepError> {
-    let mut command = cargo("bench --profile dev --workspace --bench idle --");
-    if let Some(binary) = binary {
-        // Cargo runs benchmarks in the directory of their package.
-        command.arg("--binary").arg(project_root().join(binary));
-    }
-    run_with_timeout(with_mysqld(&mut command, MysqlImage::default())?, 30)
-}
-
-/// `cargo xtask bench rejoin`: compares binary log truncation with a new clone.
-pub fn measure_rejoin(megabytes: u64) -> Result<(), StepError> {
-    let mut command = cargo("bench --profile dev --workspace --bench rejoin -- --megabytes");
-    command.arg(megabytes.to_string());
-    run_with_timeout(with_mysqld(&mut command, MysqlImage::default())?, 30)
 }
 
 #[cfg(test)]

@@ -1,19 +1,71 @@
-//! Runs a command with a time limit.
+//! Builds the commands of test steps and benchmarks, and runs them with a time limit.
 
 use std::collections::BTreeMap;
-use std::process::{Child, Command};
+use std::process::{Child, Command, ExitStatus};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::StepError;
-use testbed::host::{format_command, start};
+use testbed::cluster::ClusterError;
+use testbed::host::{
+    HostError, Progress, cargo_command, current_executable, format_command, project_root, start,
+};
+use testbed::image::{ImageError, MysqlImage, mysql_root};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// Why a step failed.
+#[derive(Debug, thiserror::Error)]
+pub enum StepError {
+    #[error("`{command}` failed ({status})")]
+    Failed { command: String, status: ExitStatus },
+    #[error("`{command}` did not finish within {minutes} minutes and was killed")]
+    TimedOut { command: String, minutes: u64 },
+    #[error("no test matches `{0}`; update xtask/src/tests/plan.rs")]
+    UnmatchedFilter(&'static str),
+    #[error("failed to run the step: {0}")]
+    Process(#[from] std::io::Error),
+    #[error("failed to prepare the MySQL image: {0}")]
+    Image(#[from] ImageError),
+    #[error("failed to take the local cluster down: {0}")]
+    Cluster(#[from] ClusterError),
+    #[error(transparent)]
+    Host(#[from] HostError),
+}
+
+pub(crate) fn cargo(arguments: &str) -> Command {
+    in_project(cargo_command(), arguments)
+}
+
+pub(crate) fn xtask(arguments: &str) -> Result<Command, StepError> {
+    Ok(in_project(Command::new(current_executable()?), arguments))
+}
+
+fn in_project(mut command: Command, arguments: &str) -> Command {
+    command
+        .current_dir(project_root())
+        .args(arguments.split(' '));
+    command
+}
+
+pub(crate) fn with_mysqld(
+    command: &mut Command,
+    mysql: MysqlImage,
+) -> Result<&mut Command, StepError> {
+    let root = mysql_root(mysql, &Progress::stderr())?;
+    Ok(command.env("KATAZUKE_MYSQL_ROOT", root))
+}
+
+pub(crate) fn with_seaweedfs(command: &mut Command) -> Result<&mut Command, StepError> {
+    Ok(command.env(
+        "KATAZUKE_SEAWEEDFS",
+        testbed::object_store::seaweedfs_program()?,
+    ))
+}
+
 /// Runs `command` with inherited output. At the limit, kills it and its descendants.
-pub(super) fn run_with_timeout(command: &mut Command, minutes: u64) -> Result<(), StepError> {
+pub(crate) fn run_with_timeout(command: &mut Command, minutes: u64) -> Result<(), StepError> {
     let mut child = start(command)?;
     let command = format_command(command);
     let deadline = Instant::now() + Duration::from_secs(60 * minutes);
