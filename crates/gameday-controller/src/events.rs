@@ -1,21 +1,25 @@
 //! Kubernetes Events for GameDays, their runs and the target clusters, with deduplication.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::Client;
-use kube::runtime::events::{Event, EventType, Recorder, Reporter};
-use leader::events::{series_action, truncate_note};
-use tokio::time::Instant;
+use kube::runtime::events::{EventType, Reporter};
+use leader::events::{PendingEvent, Policy, Publisher, RateLimit, truncate_note};
 
 use crate::act::FIELD_MANAGER;
 
-/// Identical events for the same object are suppressed for this long.
-const DEDUPLICATION_WINDOW: Duration = Duration::from_mins(5);
+const POLICY: Policy = Policy {
+    rate_limit: RateLimit {
+        window: Duration::from_mins(5),
+        max_per_window: 1,
+        min_interval: Duration::ZERO,
+    },
+    events_per_recorder: usize::MAX,
+    truncate_note,
+    is_expected_error: |_| false,
+};
 
-/// The reasons of game day Events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::VariantArray)]
 pub enum EventReason {
     /// A scheduled run was created.
@@ -78,7 +82,6 @@ impl EventReason {
         }
     }
 
-    /// The `type` field of the Event.
     pub fn event_type(self) -> EventType {
         match self {
             Self::RunCreated
@@ -102,11 +105,9 @@ impl EventReason {
     }
 }
 
-/// An Event to publish.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GameDayEvent {
     pub reason: EventReason,
-    /// The human-readable message.
     pub note: String,
 }
 
@@ -119,15 +120,9 @@ impl GameDayEvent {
     }
 }
 
-/// Publication times, by object UID and event.
-type RecentEvents = BTreeMap<(String, GameDayEvent), Instant>;
-
-/// Publishes Events. Cheap to clone.
+/// Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct EventPublisher {
-    recorder: Recorder,
-    recent: Arc<Mutex<RecentEvents>>,
-}
+pub(crate) struct EventPublisher(Publisher);
 
 impl EventPublisher {
     pub(crate) fn new(client: Client, instance: String) -> Self {
@@ -135,41 +130,17 @@ impl EventPublisher {
             controller: FIELD_MANAGER.to_owned(),
             instance: Some(instance),
         };
-        Self {
-            recorder: Recorder::new(client, reporter),
-            recent: Arc::default(),
-        }
+        Self(Publisher::new(client, reporter, POLICY))
     }
 
-    /// Logs and publishes an event unless it is a recent duplicate. Failures are only logged.
-    pub(crate) async fn publish(&self, object: &ObjectReference, pending: GameDayEvent) {
-        let uid = object.uid.clone().unwrap_or_default();
-        if !self.record_if_new(uid, &pending) {
-            return;
-        }
-        let GameDayEvent { reason, note } = pending;
-        let name = object.name.as_deref().unwrap_or_default();
-        tracing::info!(reason = reason.name(), note, name, "publishing event");
-        let reason_name = reason.name().to_owned();
-        let event = Event {
-            type_: reason.event_type(),
-            action: series_action(&reason_name, &note),
-            reason: reason_name,
-            note: Some(truncate_note(note)),
-            secondary: None,
+    /// Publishes an event unless it is a recent duplicate. Failures are only logged.
+    pub(crate) async fn publish(&self, object: &ObjectReference, event: GameDayEvent) {
+        let pending = PendingEvent {
+            type_: event.reason.event_type(),
+            reason: event.reason.name(),
+            specific_reason: None,
+            note: event.note,
         };
-        if let Err(error) = self.recorder.publish(&event, object).await {
-            tracing::warn!(%error, name, "failed to publish event");
-        }
-    }
-
-    fn record_if_new(&self, uid: String, event: &GameDayEvent) -> bool {
-        let now = Instant::now();
-        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
-        recent.retain(|_, at| now.duration_since(*at) < DEDUPLICATION_WINDOW);
-        let key = (uid, event.clone());
-        let is_new = !recent.contains_key(&key);
-        recent.entry(key).or_insert(now);
-        is_new
+        self.0.publish(object, pending).await;
     }
 }

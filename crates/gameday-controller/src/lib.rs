@@ -15,7 +15,6 @@ pub mod context;
 mod error;
 pub mod events;
 mod game_day_reconciler;
-mod health;
 pub mod metrics;
 mod observe;
 mod operator_faults;

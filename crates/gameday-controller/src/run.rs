@@ -19,7 +19,7 @@ use kube::core::DeserializeGuard;
 use kube::runtime::reflector::ObjectRef;
 use kube::runtime::{Controller, controller, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
-use leader::{CurrentTerm, LeaderElector, LeaderTerm, ProcessError, process};
+use leader::{CurrentTerm, LeaderElector, LeaderTerm, ProcessError, health, process};
 use tokio_util::sync::CancellationToken;
 
 use crate::context::{ActionThrottle, ActiveDrills, Clock, Context, RunConcurrencyLimiter};
@@ -27,9 +27,8 @@ use crate::events::{EventPublisher, EventReason, GameDayEvent};
 use crate::metrics::{ErrorLabels, Metrics};
 use crate::run_reconciler::ReconcileResult;
 use crate::writers::{MySqlDatabase, WorkloadDatabase, WriterRegistry};
-use crate::{game_day_reconciler, health, run_reconciler};
+use crate::{game_day_reconciler, run_reconciler};
 
-/// Name of the Lease.
 pub(crate) const LEASE: &str = "katazuke-gameday";
 const PANIC_RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -82,11 +81,9 @@ pub async fn run(options: Options, stop: CancellationToken) -> Result<(), Proces
 pub struct Dependencies {
     /// The Kubernetes client, which rejects writes unless this process is the leader.
     pub client: Client,
-    /// Connects to agents.
     pub dialer: Arc<dyn Dialer>,
     /// Runs the test workload on MySQL.
     pub database: Arc<dyn WorkloadDatabase>,
-    /// The wall clock.
     pub clock: Clock,
 }
 
@@ -98,7 +95,13 @@ pub async fn run_with_dependencies(
     metrics: Arc<Metrics>,
     term: CurrentTerm,
 ) -> Result<(), ProcessError> {
-    let served = health::serve(options.listen, metrics.clone()).await?;
+    let served = health::serve(
+        options.listen,
+        metrics.clone(),
+        readiness,
+        Metrics::encode_text,
+    )
+    .await?;
     let _served = tokio_util::task::AbortOnDropHandle::new(tokio::spawn(served));
     let identity = options.identity.clone();
     let mut elector = LeaderElector::new(
@@ -127,6 +130,15 @@ pub async fn run_with_dependencies(
     }
     tracing::info!("game day controller stopped");
     Ok(())
+}
+
+/// The leader is ready once it has listed the runs. Other replicas are always ready.
+fn readiness(metrics: &Metrics) -> Result<(), String> {
+    if metrics.leading.get() == 0 || metrics.cache.has_synced() {
+        Ok(())
+    } else {
+        Err("GameDayRuns have not been listed yet; check that the CRDs are installed".to_owned())
+    }
 }
 
 fn build_context(

@@ -62,7 +62,6 @@ pub trait WriteObserver: Send + Sync {
 /// A client layer that allows only the leader to write.
 #[derive(Clone)]
 pub struct LeaderOnlyLayer {
-    /// The current leadership term.
     pub term: CurrentTerm,
     /// Is notified of each write.
     pub observer: Arc<dyn WriteObserver>,
@@ -147,7 +146,6 @@ fn is_list(uri: &http::Uri) -> bool {
     parts.any(|part| part.starts_with("limit=") || part.starts_with("watch="))
 }
 
-/// The target of an API request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct RequestTarget<'p> {
     resource: &'p str,

@@ -1,8 +1,9 @@
 //! Runtime support shared by all controllers: leader election ([`lease`]), a client layer that
-//! allows only the leader to write ([`leader_only`]), process startup and shutdown ([`process`])
-//! and Event formatting ([`events`]).
+//! allows only the leader to write ([`leader_only`]), process startup and shutdown ([`process`]),
+//! the Event publisher ([`events`]) and the server for probes and metrics ([`health`]).
 
 pub mod events;
+pub mod health;
 pub mod leader_only;
 pub mod lease;
 pub mod process;

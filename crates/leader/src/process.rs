@@ -23,7 +23,6 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// after five more seconds of silence, so a dead connection is replaced within 30 seconds.
 pub const WATCH_TIMEOUT_SECONDS: u32 = 25;
 
-/// A fatal startup error.
 #[derive(Debug, thiserror::Error)]
 pub enum ProcessError {
     #[error("failed to load the Kubernetes client configuration: {0}")]
@@ -76,8 +75,9 @@ pub fn spawn_runtime(name: &str) -> Result<tokio::runtime::Handle, ProcessError>
     let mut builder = tokio::runtime::Builder::new_current_thread();
     let runtime = builder.enable_all().build().map_err(ProcessError::Thread)?;
     let handle = runtime.handle().clone();
-    let thread = std::thread::Builder::new().name(name.to_owned());
-    let spawned = thread.spawn(move || runtime.block_on(std::future::pending::<()>()));
+    let spawned = std::thread::Builder::new()
+        .name(name.to_owned())
+        .spawn(move || runtime.block_on(std::future::pending::<()>()));
     spawned.map_err(ProcessError::Thread)?;
     Ok(handle)
 }
@@ -142,8 +142,9 @@ async fn stop_on_signal(stop: CancellationToken) {
 
 /// Loads the kubeconfig or the in-cluster configuration.
 pub async fn load_kube_config() -> Result<Config, ProcessError> {
-    let inferred = Config::infer().await;
-    inferred.map_err(|error| ProcessError::Configure(error.to_string()))
+    Config::infer()
+        .await
+        .map_err(|error| ProcessError::Configure(error.to_string()))
 }
 
 /// Creates a client that writes only during `term` and reports each write to `observer`.

@@ -1,7 +1,7 @@
 //! Fits a message into the `note` field of an Event.
 
-/// The API server rejects notes longer than 1 KiB.
-const NOTE_BYTES_MAX: usize = 1000;
+use leader::events::NOTE_BYTES_MAX;
+
 const TRUNCATION_NOTICE: &str = "… (Truncated. Read status.why of the MySQLCluster before acting.)";
 
 /// Truncates a long message and points to `status.why`. A kubectl command is kept whole or dropped,
