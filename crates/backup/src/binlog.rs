@@ -40,7 +40,6 @@ pub(crate) fn invalid(problem: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, problem.into())
 }
 
-/// The common header of an event.
 pub(crate) struct EventHeader(pub(crate) [u8; HEADER_BYTES]);
 
 impl EventHeader {
@@ -150,8 +149,9 @@ impl<R: Read> LogReader<R> {
 
     /// Returns the next transaction, which must then be passed to [`Self::copy`].
     pub(crate) fn next_transaction(&mut self) -> io::Result<Option<Transaction>> {
-        let event = read_small_event(&mut self.input)?;
-        event.map(Transaction::parse).transpose()
+        read_small_event(&mut self.input)?
+            .map(Transaction::parse)
+            .transpose()
     }
 
     pub(crate) fn copy(

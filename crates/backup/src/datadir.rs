@@ -295,8 +295,10 @@ mod tests {
         let source = tempfile::tempdir().unwrap();
         let content = random_bytes(1 << 20).repeat(28);
         fs::write(source.path().join("mysql.ibd"), content).unwrap();
-        let zeros = fs::File::create(source.path().join("undo_001")).unwrap();
-        zeros.set_len(40 << 20).unwrap();
+        fs::File::create(source.path().join("undo_001"))
+            .unwrap()
+            .set_len(40 << 20)
+            .unwrap();
         let store = local_store(root.path());
         let progress = Progress::default();
         for (id, pieces, free_bytes, expected) in [

@@ -7,7 +7,6 @@ use wire::backup::Problem;
 const MESSAGE_BYTES_MAX: usize = 1500;
 const ER_ACCESS_DENIED: u16 = 1045;
 
-/// A failure of a backup command.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     #[error("{0}")]

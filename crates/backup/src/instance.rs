@@ -167,8 +167,9 @@ async fn query_channels(connection: &mut Conn) -> Result<Option<Vec<Row>>, mysql
 
 fn parse_source_channel(row: &Row, net_timeout: SignedDuration) -> Option<SourceChannel> {
     let text = |column| {
-        let value = row.get_opt::<String, _>(column);
-        value.and_then(Result::ok).unwrap_or_default()
+        row.get_opt::<String, _>(column)
+            .and_then(Result::ok)
+            .unwrap_or_default()
     };
     if text("Channel_Name") != wire::source::SOURCE_CHANNEL {
         return None;

@@ -87,8 +87,9 @@ impl Workspace<'_> {
 
     fn write_run_file(&self, name: &str, content: &[u8]) -> Result<PathBuf, BackupError> {
         let path = self.options.run_dir.join(name);
-        let written = fs::write(&path, content).and_then(|()| std::path::absolute(&path));
-        written.map_err(BackupError::file("write", &path))
+        fs::write(&path, content)
+            .and_then(|()| std::path::absolute(&path))
+            .map_err(BackupError::file("write", &path))
     }
 
     fn spawn(&self, arguments: &[String]) -> Result<Child, BackupError> {
@@ -119,8 +120,10 @@ impl Workspace<'_> {
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(log);
-        let child = command.kill_on_drop(true).spawn();
-        child.map_err(BackupError::file("run", &self.options.program))
+        command
+            .kill_on_drop(true)
+            .spawn()
+            .map_err(BackupError::file("run", &self.options.program))
     }
 
     /// Creates an empty data directory.
@@ -220,7 +223,6 @@ pub(crate) fn path_option(name: &str, path: &Path) -> String {
     format!("--{name}={}", absolute.display())
 }
 
-/// Returns the version of the mysqld executable.
 pub(crate) async fn version(options: &MysqldOptions) -> Result<String, BackupError> {
     let failed = || BackupError::file("read the version of", &options.program);
     let mut command = Command::new(&options.program);
@@ -302,8 +304,9 @@ pub(crate) struct Server {
 impl Server {
     /// Opens another session.
     pub(crate) async fn connect(&self) -> Result<Conn, BackupError> {
-        let connected = Conn::new(login(&self.socket)).await;
-        connected.map_err(BackupError::sql("connect to the temporary server"))
+        Conn::new(login(&self.socket))
+            .await
+            .map_err(BackupError::sql("connect to the temporary server"))
     }
 
     pub(crate) async fn query<T: FromRow + Send + 'static>(
@@ -350,11 +353,13 @@ impl Server {
         let collation = quote::literal(collation);
         let set = format!("SET character_set_client={charset}, collation_connection={collation}");
         self.execute(&set).await?;
-        let executed = self.connection.query_drop(encoded).await;
-        executed.map_err(BackupError::sql(format!(
-            "run `{}`",
-            shorten(statement, 200)
-        )))?;
+        self.connection
+            .query_drop(encoded)
+            .await
+            .map_err(BackupError::sql(format!(
+                "run `{}`",
+                shorten(statement, 200)
+            )))?;
         self.execute(SESSION_SETTINGS).await
     }
 
@@ -375,8 +380,9 @@ impl Server {
 
     pub(crate) async fn executed_gtids(&mut self) -> Result<GtidSet, BackupError> {
         let rows: Vec<String> = self.query("SELECT @@global.gtid_executed").await?;
-        let parsed = rows.concat().parse::<GtidSet>();
-        parsed.map_err(|error| BackupError::io("read gtid_executed")(invalid(error.to_string())))
+        rows.concat()
+            .parse::<GtidSet>()
+            .map_err(|error| BackupError::io("read gtid_executed")(invalid(error.to_string())))
     }
 
     /// Shuts down cleanly, so that the data directory can be used elsewhere.
@@ -384,11 +390,13 @@ impl Server {
         self.execute("RESET REPLICA ALL").await?;
         self.execute(&format!("DROP USER IF EXISTS {USER}@localhost"))
             .await?;
-        let disconnected = self.connection.disconnect().await;
-        disconnected.map_err(BackupError::sql("disconnect from the temporary server"))?;
+        self.connection
+            .disconnect()
+            .await
+            .map_err(BackupError::sql("disconnect from the temporary server"))?;
         if let Some(id) = self.child.id() {
-            let signalled = kill(Pid::from_raw(id.cast_signed()), Signal::SIGTERM);
-            signalled.map_err(|errno| BackupError::io("stop mysqld")(errno.into()))?;
+            kill(Pid::from_raw(id.cast_signed()), Signal::SIGTERM)
+                .map_err(|errno| BackupError::io("stop mysqld")(errno.into()))?;
         }
         wait_for_success(&mut self.child, &self.error_log).await
     }

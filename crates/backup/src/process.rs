@@ -30,7 +30,6 @@ use crate::{
 pub struct Progress(watch::Sender<JobProgress>);
 
 impl Progress {
-    /// Returns a receiver of the updates.
     pub fn subscribe(&self) -> watch::Receiver<JobProgress> {
         self.0.subscribe()
     }

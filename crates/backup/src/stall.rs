@@ -54,8 +54,11 @@ fn is_idle(before: &Sample, after: &Sample) -> bool {
 }
 
 fn sample() -> Sample {
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let ids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    let ids = fs::read_dir("/proc")
+        .into_iter()
+        .flatten()
+        .flatten()
+        .filter_map(|entry| entry.file_name().to_str()?.parse().ok());
     ids.filter_map(|id| Some((id, read_usage(id)?))).collect()
 }
 

@@ -69,7 +69,6 @@ const QUERIES: [(&str, &str); 7] = [
     ),
 ];
 
-/// The users and roles.
 pub(crate) struct Accounts<'a> {
     /// A condition on `user` and `host`.
     selection: &'a str,

@@ -15,7 +15,6 @@ pub(crate) fn is_user_database(column: &str) -> String {
     format!("{column} NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')")
 }
 
-/// A kind of stored program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Program {
     Routine,
@@ -105,7 +104,6 @@ impl Probe for Database<'_> {
     }
 }
 
-/// The definition of a table.
 pub(crate) struct Table<'a>(pub(crate) &'a TableName);
 
 impl Probe for Table<'_> {
@@ -145,7 +143,6 @@ impl Probe for Table<'_> {
     }
 }
 
-/// The definition of a view.
 pub(crate) struct View<'a>(pub(crate) &'a TableName);
 
 impl Probe for View<'_> {

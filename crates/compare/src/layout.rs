@@ -356,8 +356,12 @@ impl Layout {
             .into_iter()
             .filter_map(|(word, bound)| Some(format!(" {word} {}", tuple(&bound.as_ref()?.shown))))
             .collect();
-        let parts = self.key.parts.iter();
-        let names: Vec<_> = parts.map(|it| it.column.quoted.clone()).collect();
+        let names: Vec<_> = self
+            .key
+            .parts
+            .iter()
+            .map(|it| it.column.quoted.clone())
+            .collect();
         (!edges.is_empty()).then(|| format!("{}{edges}", tuple(&names)))
     }
 

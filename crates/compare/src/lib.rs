@@ -53,7 +53,6 @@ struct TableScan {
     differing_ranges: u32,
 }
 
-/// One comparison.
 #[derive(Debug)]
 pub struct Comparer {
     account_selection: String,

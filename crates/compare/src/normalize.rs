@@ -21,8 +21,11 @@ const IGNORED_CLAUSES: [&[&str]; 9] = [
 fn tokenize(text: &[u8], sql_mode: &str) -> Vec<String> {
     // The tokenizer would skip the rows of a text that starts with INSERT.
     let text = [b"DO ", text].concat();
-    let tokens = dump::tokenize(&text, sql_mode).into_iter().skip(1);
-    tokens.map(|it| it.escape_ascii().to_string()).collect()
+    dump::tokenize(&text, sql_mode)
+        .into_iter()
+        .skip(1)
+        .map(|it| it.escape_ascii().to_string())
+        .collect()
 }
 
 /// The body of a stored program.

@@ -11,9 +11,7 @@ pub struct Report {
     pub differences: Vec<String>,
     /// The first things that could not be compared, each with the reason.
     pub omissions: Vec<String>,
-    /// The number of tables to compare.
     pub tables: u64,
-    /// The number of tables that are finished.
     pub tables_done: u64,
     /// The number of rows that were read on the source.
     pub rows: u64,

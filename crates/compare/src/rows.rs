@@ -108,8 +108,8 @@ pub(crate) async fn compare_range(
         }
         let mismatches = servers.settle(&groups).await?;
         outcome.unsettled += mismatches.unsettled;
-        if let Some(first) = mismatches.different.first_key_value() {
-            let example = groups.describe_row(servers, first).await?;
+        if let Some((id, pair)) = mismatches.different.first_key_value() {
+            let example = groups.describe_row(servers, *id, pair).await?;
             let pairs = mismatches.different.values();
             outcome.difference = Some(describe(layout, &range, pairs, example));
         }
@@ -205,7 +205,8 @@ impl Groups<'_> {
     async fn describe_row(
         &self,
         servers: &mut Servers,
-        (id, pair): (&u64, &Pair),
+        id: u64,
+        pair: &Pair,
     ) -> Result<Option<String>, Error> {
         let Some(description) = self.layout.row_description() else {
             return Ok(None);
@@ -257,8 +258,9 @@ fn describe<'a>(
         .filter(|(rows, _)| *rows > 0)
         .map(|(rows, kind)| count(rows, kind))
         .collect();
-    let range = layout.describe(range);
-    let range = range.map(|it| format!(" in the key range {it}"));
+    let range = layout
+        .describe(range)
+        .map(|it| format!(" in the key range {it}"));
     let example = example.map(|it| match changed + missing + extra {
         1 => format!(" ({it})"),
         _ => format!(" (such as {it})"),

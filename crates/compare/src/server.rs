@@ -83,8 +83,10 @@ pub(crate) struct Row(pub(crate) Vec<Option<Vec<u8>>>);
 impl Row {
     /// Empty for NULL.
     pub(crate) fn bytes(&self, index: usize) -> &[u8] {
-        let value = self.0.get(index).and_then(Option::as_deref);
-        value.unwrap_or_default()
+        self.0
+            .get(index)
+            .and_then(Option::as_deref)
+            .unwrap_or_default()
     }
 
     /// Empty for NULL.

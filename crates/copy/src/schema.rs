@@ -8,16 +8,20 @@ const ER_TABLESPACE_MISSING: [u16; 2] = [1812, 3510];
 
 pub(crate) async fn create(target: &mut Connection, catalog: &mut Catalog) -> Result<(), Error> {
     for database in &catalog.databases {
-        let created = target.run(&database.create).await;
-        created.map_err(|it| it.about(&database.name))?;
+        target
+            .run(&database.create)
+            .await
+            .map_err(|it| it.about(&database.name))?;
     }
     for table in &catalog.tables {
-        let created = create_table(target, table).await;
-        created.map_err(|it| it.about(&table.name))?;
+        create_table(target, table)
+            .await
+            .map_err(|it| it.about(&table.name))?;
     }
     for program in catalog.programs.iter().filter(|it| it.kind != "VIEW") {
-        let created = create_program(target, &catalog.databases, program).await;
-        created.map_err(|it| it.about(&program.name))?;
+        create_program(target, &catalog.databases, program)
+            .await
+            .map_err(|it| it.about(&program.name))?;
         // It must not fire for the copied rows.
         if program.kind == "TRIGGER" {
             target.run(format!("DROP TRIGGER {}", program.name)).await?;
@@ -106,8 +110,9 @@ pub(crate) async fn finish_views(
     for view in catalog.programs.iter().filter(|it| it.kind == "VIEW") {
         let name = &view.name;
         let Err(error) = source.run(format!("SELECT * FROM {name} LIMIT 0")).await else {
-            let created = create_program(target, &catalog.databases, view).await;
-            created.map_err(|it| it.about(name))?;
+            create_program(target, &catalog.databases, view)
+                .await
+                .map_err(|it| it.about(name))?;
             continue;
         };
         let code = error.code().ok_or(error)?;
@@ -160,8 +165,9 @@ pub(crate) async fn finish(target: &mut Connection, catalog: &Catalog) -> Result
         target.run(format!("ANALYZE TABLE {}", table.name)).await?;
     }
     for trigger in catalog.programs.iter().filter(|it| it.kind == "TRIGGER") {
-        let created = create_program(target, &catalog.databases, trigger).await;
-        created.map_err(|it| it.about(&trigger.name))?;
+        create_program(target, &catalog.databases, trigger)
+            .await
+            .map_err(|it| it.about(&trigger.name))?;
     }
     for database in catalog.databases.iter().filter(|it| it.is_read_only) {
         let statement = format!("ALTER DATABASE {} READ ONLY=1", database.name);

@@ -116,7 +116,6 @@ pub trait Dialer: Send + Sync {
     }
 }
 
-/// Connects with TLS over TCP.
 #[derive(Debug, Clone, Copy)]
 pub struct TcpTlsDialer;
 
@@ -158,9 +157,7 @@ pub struct Connection {
 pub struct TlsCredentials<'a> {
     /// The CA certificate used to verify agents.
     pub ca: &'a str,
-    /// The client certificate.
     pub certificate: &'a str,
-    /// The client's private key.
     pub key: &'a str,
 }
 

@@ -34,9 +34,7 @@ pub enum Account {
 /// What the mysql client printed.
 #[derive(Debug)]
 pub struct ClientOutput {
-    /// Standard output.
     pub stdout: String,
-    /// Standard error.
     pub stderr: String,
 }
 

@@ -19,8 +19,8 @@ impl Report {
     pub fn obstacles(&self) -> Vec<String> {
         let mut obstacles: Vec<_> = self.obstacles.iter().collect();
         obstacles.sort_by_key(|(_, line)| **line);
-        let obstacles = obstacles.iter();
         obstacles
+            .iter()
             .map(|(message, line)| format!("line {line}: {message}"))
             .collect()
     }

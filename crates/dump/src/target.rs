@@ -28,7 +28,6 @@ pub enum ExistingTables {
     Replace,
 }
 
-/// The destination of an import.
 #[derive(Debug, Default)]
 pub struct Target {
     pub(crate) requested_database: Option<String>,

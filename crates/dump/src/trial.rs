@@ -9,7 +9,6 @@ use std::io;
 
 use crate::{Account, Client, Report, run_statements};
 
-/// The name of the temporary table.
 pub(crate) const TRIAL_TABLE: &str = "import_trial";
 
 /// The errors that do not depend on missing objects: syntax, character set and collation.

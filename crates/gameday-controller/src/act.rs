@@ -22,7 +22,6 @@ use crate::operator_faults;
 use crate::report;
 use crate::writers::WriterTarget;
 
-/// The field manager name in `managedFields`.
 pub(crate) const FIELD_MANAGER: &str = "katazuke-gameday";
 
 /// The resource that an action was planned for.
@@ -63,22 +62,27 @@ pub(crate) async fn execute_action(
             delete_run(context, target.require_game_day("DeleteRun")?, name, uid).await
         }
         Action::UpdateGameDayStatus(status) => {
-            update_game_day_status(context, target.require_game_day("RecordDay")?, status).await
+            update_game_day_status(
+                context,
+                target.require_game_day("UpdateGameDayStatus")?,
+                status,
+            )
+            .await
         }
         Action::UpdateRunStatus(status) => {
-            update_run_status(context, target.require_run("Record")?, status).await
+            update_run_status(context, target.require_run("UpdateRunStatus")?, status).await
         }
         Action::AddFinalizer => {
             set_finalizer(
                 context,
-                target.require_run("Hold")?,
+                target.require_run("AddFinalizer")?,
                 FinalizerState::Present,
             )
             .await
         }
-        Action::Finalize => finalize_run(context, target.require_run("LetGo")?).await,
+        Action::Finalize => finalize_run(context, target.require_run("Finalize")?).await,
         Action::StartWriter => start_writer(context, target.require_run("StartWriter")?).await,
-        Action::VerifyWrites => verify_writes(context, target.require_run("Compare")?).await,
+        Action::VerifyWrites => verify_writes(context, target.require_run("VerifyWrites")?).await,
         Action::DeletePod { instance, uid } => {
             delete_pod(context, target.require_run("DeletePod")?, instance, uid).await
         }
@@ -90,10 +94,15 @@ pub(crate) async fn execute_action(
             injection,
         } => {
             let request = FaultRequest::Inject(injection.clone());
-            send_fault_request(target.require_run("Inject")?, instance, request).await
+            send_fault_request(target.require_run("InjectFault")?, instance, request).await
         }
         Action::RevertFaults { instance } => {
-            send_fault_request(target.require_run("Undo")?, instance, FaultRequest::Undo).await
+            send_fault_request(
+                target.require_run("RevertFaults")?,
+                instance,
+                FaultRequest::Undo,
+            )
+            .await
         }
         Action::RequestOperatorFault(injection) => {
             operator_faults::set_fault_request(context, Some(injection)).await?;
@@ -174,8 +183,9 @@ async fn update_game_day_status(
     let mut next = day.clone();
     next.status = Some(status.clone());
     let name = day.name_any();
-    let written = days.replace_status(&name, &post_params(), &next).await;
-    written.map_err(ApiError::wrap("update the status of", "GameDay", &name))?;
+    days.replace_status(&name, &post_params(), &next)
+        .await
+        .map_err(ApiError::wrap("update the status of", "GameDay", &name))?;
     Ok(Vec::new())
 }
 
@@ -189,8 +199,9 @@ async fn update_run_status(
     let mut next = snapshot.run.clone();
     next.status = Some(status.clone());
     let name = snapshot.run.name_any();
-    let written = runs.replace_status(&name, &post_params(), &next).await;
-    written.map_err(ApiError::wrap("update the status of", "GameDayRun", &name))?;
+    runs.replace_status(&name, &post_params(), &next)
+        .await
+        .map_err(ApiError::wrap("update the status of", "GameDayRun", &name))?;
     Ok(Vec::new())
 }
 
@@ -225,12 +236,13 @@ async fn set_finalizer(
         field_manager: Some(FIELD_MANAGER.to_owned()),
         ..PatchParams::default()
     };
-    let patched = runs.patch(&name, &params, &Patch::Merge(patch)).await;
-    patched.map_err(ApiError::wrap(
-        "update the finalizers of",
-        "GameDayRun",
-        &name,
-    ))?;
+    runs.patch(&name, &params, &Patch::Merge(patch))
+        .await
+        .map_err(ApiError::wrap(
+            "update the finalizers of",
+            "GameDayRun",
+            &name,
+        ))?;
     Ok(Vec::new())
 }
 

@@ -20,7 +20,6 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Filling a large volume can be slow.
 const FAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A failed request to an agent.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AgentRequestError {
     #[error("the cluster has no game day client certificate")]
@@ -129,8 +128,11 @@ fn client_tls_config(secret: &Secret) -> Result<Arc<ClientConfig>, DialError> {
 
 /// Returns the value of a Secret key, or an empty string if it is missing.
 pub(crate) fn secret_value(secret: &Secret, data_key: &str) -> String {
-    let data = secret.data.as_ref().and_then(|data| data.get(data_key));
-    data.map_or_else(String::new, |bytes| {
-        String::from_utf8_lossy(&bytes.0).into_owned()
-    })
+    secret
+        .data
+        .as_ref()
+        .and_then(|data| data.get(data_key))
+        .map_or_else(String::new, |bytes| {
+            String::from_utf8_lossy(&bytes.0).into_owned()
+        })
 }

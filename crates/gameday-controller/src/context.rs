@@ -22,7 +22,6 @@ use crate::writers::WriterRegistry;
 /// The minimum interval between identical actions.
 const ACTION_REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The wall clock.
 #[derive(Clone)]
 pub struct Clock(Arc<dyn Fn() -> Timestamp + Send + Sync>);
 
@@ -41,11 +40,9 @@ impl Clock {
     }
 }
 
-/// The context of every reconciliation.
 pub(crate) struct Context {
     /// Rejects writes unless this process is the leader.
     pub(crate) client: Client,
-    /// The controller's own namespace.
     pub(crate) namespace: String,
     pub(crate) term: CurrentTerm,
     pub(crate) dialer: Arc<dyn Dialer>,
@@ -225,8 +222,11 @@ impl RunConcurrencyLimiter {
 }
 
 fn runs_except(entries: &BTreeMap<String, ConcurrentRun>, uid: &str) -> Vec<ConcurrentRun> {
-    let others = entries.iter().filter(|(key, _)| *key != uid);
-    others.map(|(_, run)| run.clone()).collect()
+    entries
+        .iter()
+        .filter(|(key, _)| *key != uid)
+        .map(|(_, run)| run.clone())
+        .collect()
 }
 
 #[cfg(test)]

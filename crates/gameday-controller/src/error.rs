@@ -102,7 +102,6 @@ pub(crate) enum ActionError {
     WrongResourceKind(&'static str),
 }
 
-/// A failed reconciliation.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReconcileError {
     #[error(transparent)]

@@ -424,8 +424,11 @@ fn quantity_bytes(size: &Quantity) -> u64 {
 
 /// The targets of faults that are not confirmed as reverted.
 fn active_fault_targets(status: &GameDayRunStatus) -> Vec<String> {
-    let faults = status.drills.iter().flat_map(|drill| &drill.faults);
-    let unreverted = faults.filter(|fault| fault.undone_at.is_none());
+    let unreverted = status
+        .drills
+        .iter()
+        .flat_map(|drill| &drill.faults)
+        .filter(|fault| fault.undone_at.is_none());
     let mut targets: Vec<String> = unreverted.map(|fault| fault.instance.clone()).collect();
     targets.sort();
     targets.dedup();

@@ -107,10 +107,12 @@ pub(crate) async fn set_fault_request(
         ..PatchParams::default()
     };
     let patch = Patch::Merge(json!({"data": {REQUEST_KEY: request}}));
-    let patched = maps.patch(CONFIG_MAP, &params, &patch).await.map(drop);
-    patched.map_err(ApiError::wrap(
-        "update the operator fault request in",
-        "ConfigMap",
-        CONFIG_MAP,
-    ))
+    maps.patch(CONFIG_MAP, &params, &patch)
+        .await
+        .map(drop)
+        .map_err(ApiError::wrap(
+            "update the operator fault request in",
+            "ConfigMap",
+            CONFIG_MAP,
+        ))
 }

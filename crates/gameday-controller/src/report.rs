@@ -11,7 +11,6 @@ use crate::context::Context;
 use crate::error::ApiError;
 use crate::events::{EventReason, GameDayEvent};
 
-/// The key of the report in its ConfigMap.
 pub(crate) const REPORT_KEY: &str = "report.md";
 
 /// Returns the events for a change of a run's status.

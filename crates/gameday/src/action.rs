@@ -22,7 +22,6 @@ pub enum PlanStep {
 /// One side effect.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Action {
-    /// Create a GameDayRun.
     CreateRun {
         /// The run's name. It is deterministic, so a retry creates no duplicate.
         name: String,
@@ -30,7 +29,6 @@ pub enum Action {
     },
     /// Delete a finished run and its report.
     DeleteRun {
-        /// The run's name.
         name: String,
         /// The UID precondition.
         uid: String,
@@ -62,14 +60,12 @@ pub enum Action {
     },
     /// Inject a fault through an agent.
     InjectFault {
-        /// The target instance.
         instance: String,
         /// The fault and its preconditions.
         injection: FaultInjection,
     },
     /// Revert all faults that an agent has injected.
     RevertFaults {
-        /// The target instance.
         instance: String,
     },
     RequestOperatorFault(FaultInjection<OperatorFault>),

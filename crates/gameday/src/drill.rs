@@ -11,7 +11,6 @@ use wire::{AgentFault, FAULT_SECONDS_MAX, OperatorFault};
 use crate::catalogue::{self, DEFAULT_DETECTION_TIMEOUT};
 use crate::duration::parse_duration;
 
-/// A validated run template.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ParsedRunTemplate {
     /// How long the cluster must be steady before each drill.
@@ -22,20 +21,16 @@ pub struct ParsedRunTemplate {
     pub drills: Vec<Drill>,
 }
 
-/// A validated drill.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Drill {
     pub name: String,
-    /// The scenario from the catalogue.
     pub scenario: Scenario,
-    /// The targets of the fault.
     pub scope: FaultScope,
     pub method: InjectionMethod,
     /// The hypothesis, with defaults applied.
     pub expected: DrillExpectations,
 }
 
-/// The targets of a drill.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FaultScope {
     /// One instance.
@@ -64,12 +59,9 @@ pub fn targets_operator(status: &GameDayRunStatus) -> bool {
     })
 }
 
-/// The way a fault is injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum InjectionMethod {
-    /// Delete the instance's Pod.
     DeletePod,
-    /// Evict the instance's Pod.
     EvictPod,
     /// The instance's agent injects the fault.
     Agent(AgentFault),
@@ -102,7 +94,6 @@ impl InjectionMethod {
 /// The criteria for a drill to pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DrillExpectations {
-    /// Whether the primary should change.
     pub primary: ExpectedPrimary,
     /// The maximum write downtime.
     pub writes_unavailable_at_most: SignedDuration,

@@ -8,7 +8,6 @@ use wire::FaultStatus;
 /// The state from which a run's next step is planned.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Observed {
-    /// The current time.
     pub now: Timestamp,
     pub run: ObservedRun,
     /// The opt-ins that the run requires.
@@ -25,7 +24,6 @@ pub struct Observed {
     pub has_operator_leader: bool,
     /// Other runs with a drill in progress, in any cluster.
     pub concurrent_runs: Vec<ConcurrentRun>,
-    /// The state of the test writer.
     pub writer: WriterStatus,
     /// The name of a run on the same cluster that must finish first.
     pub preceding_run: Option<String>,
@@ -40,7 +38,6 @@ pub struct ConcurrentRun {
     pub targets_operator: bool,
 }
 
-/// A GameDayRun.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ObservedRun {
     pub namespace: String,
@@ -49,7 +46,6 @@ pub struct ObservedRun {
     /// The creation timestamp, or `None` for a dry run.
     pub created: Option<Timestamp>,
     pub spec: GameDayRunSpec,
-    /// The stored status.
     pub status: GameDayRunStatus,
     /// The run has a deletion timestamp.
     pub is_deleted: bool,
@@ -94,7 +90,6 @@ pub struct ObservedCluster {
     pub message: String,
     /// Whether the Ready condition is True for the current generation.
     pub is_ready: bool,
-    /// The primary's name.
     pub primary: Option<String>,
     /// Increases with every change of primary.
     pub epoch: u64,
@@ -113,7 +108,6 @@ pub struct ObservedCluster {
 /// The operating mode in a cluster's spec.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum ClusterMode {
-    /// Normal operation.
     #[default]
     Running,
     /// `spec.paused`: the operator makes no changes.
@@ -122,7 +116,6 @@ pub enum ClusterMode {
     Offline,
 }
 
-/// One instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObservedInstance {
     /// The name of the instance and its Pod.
@@ -133,7 +126,6 @@ pub struct ObservedInstance {
     pub agent: AgentFaultStatus,
 }
 
-/// A Pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObservedPod {
     pub uid: String,
@@ -172,10 +164,8 @@ pub struct VerificationResult {
     pub invariants: Vec<Invariant>,
 }
 
-/// Live statistics of the test writer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct WriteStats {
-    /// The time of the last acknowledged write.
     pub last_acknowledged: Option<Timestamp>,
     /// Totals since the latest drill started, or of all writes before the first drill.
     pub writes: WriteStatistics,

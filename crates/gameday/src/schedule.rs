@@ -7,7 +7,6 @@ use jiff::{SignedDuration, Timestamp, Zoned};
 
 use crate::duration::parse_duration;
 
-/// A parsed GameDay schedule.
 #[derive(Debug, Clone)]
 pub(crate) struct Schedule {
     cron: Cron,

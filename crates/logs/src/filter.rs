@@ -9,14 +9,12 @@ use tracing_subscriber::EnvFilter;
 /// problems that need attention, and callers already log failures with context. kube's watcher also
 /// warns on every retry of a forbidden watch. A user directive for the same target takes precedence.
 const BASE_DIRECTIVE: &str = "kube_client::client::builder=off,kube_runtime::watcher=off";
-/// Maximum length of a filter.
 const MAX_FILTER_BYTES: usize = 1000;
 
 /// Directives, `target=level` or `level`, separated by commas.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogFilter(String);
 
-/// An invalid log filter.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FilterError {
     #[error("the filter is empty: use a value such as `debug` or `info,operator=debug`")]

@@ -59,7 +59,6 @@ pub fn config_map(cluster: &ValidatedCluster) -> ConfigMap {
     }
 }
 
-/// Renders the cluster's my.cnf.
 pub fn my_cnf(cluster: &ValidatedCluster) -> String {
     let user_options: Vec<String> = cluster
         .config

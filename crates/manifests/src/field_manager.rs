@@ -57,7 +57,6 @@ pub const IDENTITY_LABELS: [&str; 6] = [
 ];
 
 impl FieldManager {
-    /// The name in `metadata.managedFields`.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Pods => "katazuke/pods",
@@ -115,9 +114,7 @@ impl ConflictPolicy {
 /// The fields that one manager owns in one kind of object.
 #[derive(Debug, Clone, Copy)]
 pub struct OwnedFields {
-    /// The owning manager.
     pub manager: FieldManager,
-    /// Kind of the objects.
     pub kind: &'static str,
     /// Field paths, including their subfields.
     pub fields: &'static [&'static str],

@@ -35,8 +35,10 @@ pub(crate) const SPEC_HASH_VARIABLE: &str = "KATAZUKE_SPEC_HASH";
 /// Returns a Pod's spec hash. `None` means unknown, not outdated: template 1 stored it only in the
 /// annotation, which can be removed.
 pub fn spec_hash(pod: &Pod) -> Option<&str> {
-    let containers = pod.spec.iter().flat_map(|spec| &spec.init_containers);
-    let mut variables = containers
+    let mut variables = pod
+        .spec
+        .iter()
+        .flat_map(|spec| &spec.init_containers)
         .flatten()
         .flat_map(|container| &container.env)
         .flatten();
@@ -50,8 +52,11 @@ pub fn spec_hash(pod: &Pod) -> Option<&str> {
 /// Whether the Pod's agent can present a user-supplied certificate. An older one would also accept
 /// client certificates from that certificate's CA.
 pub fn supports_server_certificate(pod: &Pod) -> bool {
-    let annotations = pod.metadata.annotations.as_ref();
-    let version = annotations.and_then(|all| all.get(TEMPLATE_ANNOTATION)?.parse::<u32>().ok());
+    let version = pod
+        .metadata
+        .annotations
+        .as_ref()
+        .and_then(|all| all.get(TEMPLATE_ANNOTATION)?.parse::<u32>().ok());
     version.is_some_and(|version| version >= SERVER_CERTIFICATE_VERSION)
 }
 

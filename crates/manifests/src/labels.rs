@@ -7,17 +7,13 @@ use std::collections::BTreeMap;
 
 /// Name of the cluster that an object belongs to.
 pub const CLUSTER: &str = "mysql.katazuke.dev/cluster";
-/// UID of the cluster that an object belongs to.
 pub const CLUSTER_UID: &str = "mysql.katazuke.dev/cluster-uid";
 /// Ordinal of the instance that an object belongs to.
 pub const ORDINAL: &str = "mysql.katazuke.dev/ordinal";
-/// Generation of a volume.
 pub const GENERATION: &str = "mysql.katazuke.dev/generation";
 /// The Pod's role: [`ROLE_PRIMARY`] or [`ROLE_REPLICA`]. Absent until verified.
 pub const ROLE: &str = "mysql.katazuke.dev/role";
-/// Value of [`ROLE`] for the primary.
 pub const ROLE_PRIMARY: &str = "primary";
-/// Value of [`ROLE`] for a replica.
 pub const ROLE_REPLICA: &str = "replica";
 /// `true` on Pods that the replica Service selects. It is separate from [`ROLE`], so that a
 /// promotion can reroute writes first and reads later.
@@ -127,22 +123,11 @@ pub(crate) fn pvc_labels(cluster: &ValidatedCluster, ordinal: u32, generation: u
     labels
 }
 
-/// Selects the cluster's instance Pods.
 pub(crate) fn instance_selector(cluster: &ValidatedCluster) -> Labels {
     from_pairs([
         (CLUSTER, cluster.name.as_str()),
         (COMPONENT, Component::Instance.as_str()),
     ])
-}
-
-/// Selects the cluster's instance Pods that also have the given label.
-pub(crate) fn instance_selector_with(
-    cluster: &ValidatedCluster,
-    (key, value): (&str, &str),
-) -> Labels {
-    let mut labels = instance_selector(cluster);
-    labels.insert(key.to_owned(), value.to_owned());
-    labels
 }
 
 /// Returns the selector for a cluster's instance Pods in `kubectl get --selector` syntax.

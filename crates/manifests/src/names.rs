@@ -35,8 +35,8 @@ pub fn replica_service(cluster: &str) -> String {
 pub fn conflicting_clusters(cluster: &str) -> Vec<(String, String)> {
     let needed = [primary_service(cluster), replica_service(cluster)];
     let longer_names = needed.into_iter().map(|name| (name.clone(), name));
-    let suffixes = ["-primary", "-replica"].into_iter();
-    let shorter_names = suffixes
+    let shorter_names = ["-primary", "-replica"]
+        .into_iter()
         .filter_map(|end| cluster.strip_suffix(end))
         .filter(|name| !name.is_empty());
     longer_names
@@ -52,12 +52,10 @@ pub fn operator_lease(shard: Option<&str>) -> String {
     }
 }
 
-/// ConfigMap with my.cnf.
 pub fn config_map(cluster: &str) -> String {
     format!("{cluster}-config")
 }
 
-/// Secret with the certificate authority.
 pub fn ca_secret(cluster: &str) -> String {
     format!("{cluster}-ca")
 }
@@ -67,7 +65,6 @@ pub fn tls_secret(cluster: &str, ordinal: u32) -> String {
     format!("{cluster}-tls-{ordinal}")
 }
 
-/// Secret with the application's credentials.
 pub fn app_secret(cluster: &str) -> String {
     format!("{cluster}-app")
 }
@@ -87,7 +84,6 @@ pub fn archiver(cluster: &str) -> String {
     format!("{cluster}-archiver")
 }
 
-/// Job that takes a backup.
 pub fn backup_job(cluster: &str) -> String {
     format!("{cluster}-backup")
 }
@@ -97,7 +93,6 @@ pub fn restore_job(cluster: &str) -> String {
     format!("{cluster}-restore")
 }
 
-/// PodDisruptionBudget.
 pub fn disruption_budget(cluster: &str) -> String {
     cluster.to_owned()
 }
@@ -203,8 +198,8 @@ mod tests {
                     .intersection(&object_names(other))
                     .cloned()
                     .collect::<Vec<_>>();
-                let conflicts = conflicting_clusters(cluster).into_iter();
-                let reported: Vec<_> = conflicts
+                let reported: Vec<_> = conflicting_clusters(cluster)
+                    .into_iter()
                     .filter(|(name, _)| name == other)
                     .map(|(_, service)| ("Service", service))
                     .collect();

@@ -13,7 +13,6 @@ use wire::layout;
 #[derive(Clone, PartialEq, Eq)]
 pub struct KeyPair {
     pub certificate: String,
-    /// Its private key.
     pub key: String,
     /// The trust bundle: during a rotation it holds the old and the new CA.
     pub trust_bundle: String,
@@ -29,7 +28,6 @@ impl fmt::Debug for KeyPair {
 /// The account of the application.
 #[derive(Clone, PartialEq, Eq)]
 pub struct AppCredentials {
-    /// Name of the account.
     pub user: String,
     pub password: String,
     /// The database that it owns.
@@ -170,7 +168,6 @@ fn secret<const N: usize>(
     }
 }
 
-/// Percent-encodes a URI component.
 fn percent_encode(text: &str) -> String {
     text.bytes()
         .map(|byte| {

@@ -12,9 +12,7 @@ use wire::layout;
 
 /// Name of the port of MySQL in Pods and Services.
 pub(crate) const PORT_MYSQL: &str = "mysql";
-/// Name of the port of the agent.
 pub(crate) const PORT_AGENT: &str = "agent";
-/// Name of the port of probes and metrics.
 pub(crate) const PORT_PROBES: &str = "probes";
 
 /// Returns the EndpointSlice port of the primary and replica Services.
@@ -27,7 +25,6 @@ pub fn endpoint_port() -> EndpointPort {
     }
 }
 
-/// The Services of a cluster.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Services {
     /// Provides DNS names for all instances, ready or not.
@@ -36,7 +33,6 @@ pub struct Services {
     pub replica: Service,
 }
 
-/// Every Service of the cluster.
 pub fn services(cluster: &ValidatedCluster) -> Services {
     Services {
         headless: headless_service(cluster),
@@ -106,6 +102,9 @@ fn role_service(
     let labels = labels::merge(labels, labels::common_labels(cluster, Component::Routing));
     let mut metadata = owner::owned_metadata(cluster, name, labels);
     metadata.annotations = non_empty(annotations);
+    let (key, value) = routing.label;
+    let mut selector = labels::instance_selector(cluster);
+    selector.insert(key.to_owned(), value.to_owned());
     Service {
         metadata,
         spec: Some(ServiceSpec {
@@ -119,7 +118,7 @@ fn role_service(
             external_traffic_policy: external_traffic_policy.map(policy_name),
             internal_traffic_policy: internal_traffic_policy.map(policy_name),
             publish_not_ready_addresses: routing.publish_not_ready_addresses,
-            selector: Some(labels::instance_selector_with(cluster, routing.label)),
+            selector: Some(selector),
             ..ServiceSpec::default()
         }),
         status: None,

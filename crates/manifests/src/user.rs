@@ -70,8 +70,8 @@ fn secret(
         (labels::MANAGED_BY, labels::KATAZUKE),
         (labels::COMPONENT, Component::Credentials.as_str()),
         (labels::CLUSTER, &user.spec.cluster),
-    ];
-    let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned()));
+    ]
+    .map(|(key, value)| (key.to_owned(), value.to_owned()));
     let mut annotations = BTreeMap::from([(USER_ANNOTATION.to_owned(), name.clone())]);
     annotations.extend(annotation.map(|(key, value)| (key.to_owned(), value)));
     let data = data

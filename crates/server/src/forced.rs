@@ -44,7 +44,8 @@ pub const VARIABLES: [(&str, &str, &str); 24] = [
     ("persisted_globals_load", "OFF", "0"),
     ("secure_file_priv", "NULL", "NULL"),
 ];
-/// The durability guarantees do not hold for these engines (fact 3).
+/// These engines are not transactional. A write to MyISAM lets the binary log rotate while it waits
+/// for an acknowledgment, and a crash can then lose a GTID (fact 3).
 const DISABLED_ENGINES: &str = "MyISAM,ARCHIVE,CSV,BLACKHOLE,MRG_MYISAM,FEDERATED";
 /// The values of `plugin_load_add` that every server has.
 pub const PLUGINS: [&str; 3] = [

@@ -12,7 +12,6 @@ const COMPONENTS: &str = "katazuke_components";
 /// A clone donor fails with a smaller `max_allowed_packet`.
 const PACKET_BYTES_MIN: u64 = 2 << 20;
 
-/// One option.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Setting {
     /// The name as written.
@@ -64,8 +63,10 @@ impl OptionFile {
     }
 
     fn values(&self, name: &str) -> impl Iterator<Item = &str> {
-        let matching = self.settings.iter().filter(move |it| it.name == name);
-        matching.map(Setting::value)
+        self.settings
+            .iter()
+            .filter(move |it| it.name == name)
+            .map(Setting::value)
     }
 
     /// The effective value of the option with this canonical name.
@@ -99,16 +100,21 @@ impl OptionFile {
 
     /// The variables that can be applied online.
     pub fn dynamic_values(&self) -> BTreeMap<String, String> {
-        let dynamic = self.settings.iter().filter(|it| is_dynamic(&it.name));
-        dynamic
+        self.settings
+            .iter()
+            .filter(|it| is_dynamic(&it.name))
             .map(|it| (it.name.clone(), it.value().to_owned()))
             .collect()
     }
 
     /// The options that differ from `other` and require a restart.
     pub fn static_changes<'a>(&'a self, other: &'a Self) -> Vec<&'a str> {
-        let settings = self.settings.iter().chain(&other.settings);
-        let names: BTreeSet<&str> = settings.map(|it| it.name.as_str()).collect();
+        let names: BTreeSet<&str> = self
+            .settings
+            .iter()
+            .chain(&other.settings)
+            .map(|it| it.name.as_str())
+            .collect();
         names
             .into_iter()
             .filter(|name| !is_dynamic(name) && self.values(name).ne(other.values(name)))
@@ -124,8 +130,10 @@ impl OptionFile {
 
     /// The libraries of `spec.components`, without `.so`.
     pub fn components(&self) -> Vec<&str> {
-        let names = self.values(COMPONENTS).flat_map(|list| list.split(','));
-        names.filter(|name| !name.is_empty()).collect()
+        self.values(COMPONENTS)
+            .flat_map(|list| list.split(','))
+            .filter(|name| !name.is_empty())
+            .collect()
     }
 
     /// The libraries in `plugin_load_add`, without `.so`.

@@ -105,8 +105,9 @@ pub fn render(instance: &OptionFile) -> String {
 /// Returns the statements that apply what mysqld cannot read from an option file. They need the
 /// time zone tables. `installed` lists the URNs in `mysql.component`.
 pub fn startup_statements(instance: &OptionFile, installed: &[String]) -> Vec<String> {
-    let urns = instance.components().into_iter();
-    let components = urns
+    let components = instance
+        .components()
+        .into_iter()
         .map(|name| format!("file://{name}"))
         .filter(|urn| !installed.contains(urn))
         .map(|urn| format!("INSTALL COMPONENT {}", quote::literal(&urn)));

@@ -14,11 +14,12 @@ impl WorkloadState {
     pub(crate) async fn append(
         &self,
         pending: PendingWrite,
-        (logs, log): (&AppendLogTables, u32),
+        logs: &AppendLogTables,
+        log: u32,
         mut session: MysqlSession,
     ) -> Option<MysqlSession> {
         let statement_timeout = self.config.endpoint.timeouts.statement;
-        let preparing = prepare_append(&mut session, pending, (logs, log));
+        let preparing = prepare_append(&mut session, pending, logs, log);
         let cause = match timeout(statement_timeout, preparing).await {
             Ok(Ok(Some(link))) => {
                 let committing = session.connection.query_drop("COMMIT");
@@ -43,7 +44,8 @@ impl WorkloadState {
 async fn prepare_append(
     session: &mut MysqlSession,
     pending: PendingWrite,
-    (logs, log): (&AppendLogTables, u32),
+    logs: &AppendLogTables,
+    log: u32,
 ) -> Result<Option<AppendPosition>, mysql_async::Error> {
     let AppendLogTables { heads, entries, .. } = logs;
     let PendingWrite { id, client, .. } = pending;

@@ -8,9 +8,7 @@ use super::history::{WriteHistory, WriteOutcome};
 /// The result of comparing a history with one server's rows.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DurabilityCheck {
-    /// The number of attempted writes.
     pub attempted: usize,
-    /// The number of acknowledged writes.
     pub acknowledged: usize,
     /// The number of writes with an unknown outcome.
     pub unknown: usize,

@@ -11,16 +11,13 @@ use mysql_async::{Conn, Opts, OptsBuilder, SslOpts};
 
 use super::history::WriteOutcome;
 
-/// A host and port.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ServerAddress {
     /// A host name or IP address.
     pub host: String,
-    /// The TCP port.
     pub port: u16,
 }
 
-/// The default MySQL port.
 pub const MYSQL_PORT: u16 = 3306;
 
 impl fmt::Display for ServerAddress {
@@ -64,7 +61,6 @@ impl FromStr for ServerAddress {
 /// MySQL credentials. `Debug` omits the password.
 #[derive(Clone, PartialEq, Eq)]
 pub struct MysqlCredentials {
-    /// The user name.
     pub user: String,
     /// The password, or empty if the account has none.
     pub password: String,
@@ -77,10 +73,8 @@ impl fmt::Debug for MysqlCredentials {
     }
 }
 
-/// The TLS mode of a connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TlsMode {
-    /// No encryption.
     Off,
     /// Encryption without certificate verification.
     Encrypted,
@@ -90,10 +84,8 @@ pub enum TlsMode {
     VerifyWithCaPem(String),
 }
 
-/// Client-side timeouts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClientTimeouts {
-    /// The timeout for opening a connection.
     pub connect: Duration,
     pub statement: Duration,
 }
@@ -110,9 +102,7 @@ impl Default for ClientTimeouts {
 /// The address of a server, Service or proxy, with its connection options.
 #[derive(Clone)]
 pub struct MysqlEndpoint {
-    /// The address to connect to.
     pub address: ServerAddress,
-    /// The connection and statement timeouts.
     pub timeouts: ClientTimeouts,
     options: Opts,
 }

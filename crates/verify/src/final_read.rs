@@ -46,7 +46,7 @@ pub async fn read_all_servers(
     }];
     let deadline = Instant::now() + time_limit;
     for instance in instances {
-        let read_result = read_instance(instance, history, (tables, executed.as_deref()), deadline);
+        let read_result = read_instance(instance, history, tables, executed.as_deref(), deadline);
         read_results.push(read_result.await);
     }
     let reread_endpoint = || async {
@@ -151,7 +151,8 @@ async fn connect_before_deadline(
 async fn read_instance(
     instance: &MysqlEndpoint,
     history: &WriteHistory,
-    (tables, executed): (&WorkloadTables, Option<&str>),
+    tables: &WorkloadTables,
+    executed: Option<&str>,
     deadline: Instant,
 ) -> ServerReadResult {
     let address = instance.address.to_string();
@@ -237,8 +238,9 @@ mod tests {
             server_with_rows(CatchUpState::CaughtUp, &[1, 2, 3]),
         ];
         let reread_endpoint = || async {
-            let present = response.map(|ids| ids.iter().copied().collect());
-            present.map_err(str::to_owned)
+            response
+                .map(|ids| ids.iter().copied().collect())
+                .map_err(str::to_owned)
         };
         let deadline = Instant::now() + Duration::from_secs(5);
         find_extra_writes(&mut read_results, deadline, reread_endpoint).await;

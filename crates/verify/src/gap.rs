@@ -12,7 +12,6 @@ pub struct DowntimeInterval {
 }
 
 impl DowntimeInterval {
-    /// Returns the duration of the gap.
     pub fn milliseconds(&self) -> u64 {
         (self.until_micros - self.from_micros) / 1000
     }
@@ -56,8 +55,11 @@ pub fn longest_write_downtime_ms(history: &WriteHistory) -> Option<u64> {
     let mut times = successful_probe_times(history);
     times.insert(0, begin);
     times.push(end);
-    let gaps = times.windows(2).map(|pair| pair[1].saturating_sub(pair[0]));
-    gaps.max().map(|micros| micros / 1000)
+    times
+        .windows(2)
+        .map(|pair| pair[1].saturating_sub(pair[0]))
+        .max()
+        .map(|micros| micros / 1000)
 }
 
 #[cfg(test)]

@@ -22,15 +22,9 @@ pub enum WriteOutcome {
         gtid: Option<Gtid>,
     },
     /// The write may or may not have committed.
-    Unknown {
-        /// The error message.
-        why: String,
-    },
+    Unknown { why: String },
     /// The write definitely did not commit.
-    Failed {
-        /// The error message.
-        why: String,
-    },
+    Failed { why: String },
 }
 
 /// The position of an append, determined while its log was locked.
@@ -44,7 +38,6 @@ pub struct AppendPosition {
     pub previous: u64,
 }
 
-/// One attempted write.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteAttempt {
     /// The unique ID of the write and its row.
@@ -62,13 +55,11 @@ pub struct WriteAttempt {
 }
 
 impl WriteAttempt {
-    /// Whether the server acknowledged the commit.
     pub fn is_acknowledged(&self) -> bool {
         matches!(self.answer, WriteOutcome::Acknowledged { .. })
     }
 }
 
-/// One line of a history file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "line")]
 pub enum HistoryLine {
@@ -80,11 +71,9 @@ pub enum HistoryLine {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         place: Option<TableLocation>,
     },
-    /// One write.
     Attempt(WriteAttempt),
     /// The end marker. If it is missing, the writer was killed and attempts may be missing too.
     End {
-        /// The total number of attempts.
         attempts: u64,
     },
 }

@@ -89,7 +89,6 @@ fn parse_schema_name(text: &str) -> Result<String, String> {
     }
 }
 
-/// Invalid options.
 #[derive(Debug, thiserror::Error)]
 pub enum OptionsError {
     #[error("failed to read {path}")]

@@ -30,14 +30,12 @@ pub struct TableSnapshot {
     pub entries: Vec<AppendLogEntry>,
 }
 
-/// A stored entry of an append log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppendLogEntry {
     /// The log number.
     pub log: u32,
     /// The position in the log, starting at 1.
     pub position: u64,
-    /// The write ID.
     pub id: u64,
     /// The ID of the preceding write, or 0 for the first entry.
     pub previous: u64,

@@ -61,7 +61,6 @@ impl HistoryRecorder {
         Ok(recorder)
     }
 
-    /// Records a completed attempt.
     pub fn record(
         &mut self,
         attempt: WriteAttempt,

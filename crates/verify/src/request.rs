@@ -6,7 +6,6 @@ use tokio::time::timeout;
 
 use super::connect::{MysqlEndpoint, MysqlSession, ServerRequirement};
 
-/// A failed MySQL request.
 #[derive(Debug, thiserror::Error)]
 pub enum MysqlRequestError {
     #[error("failed to {operation} {address}")]
@@ -33,7 +32,6 @@ pub fn format_error_chain(error: &dyn std::error::Error) -> String {
 }
 
 impl MysqlEndpoint {
-    /// Awaits a request with a timeout.
     pub(crate) async fn with_timeout<T>(
         &self,
         operation: &'static str,
@@ -94,8 +92,9 @@ impl MysqlEndpoint {
                 tokio::time::sleep(CONNECT_RETRY_INTERVAL).await;
             }
         };
-        let reached = timeout(time_limit, attempts).await;
-        reached.map_err(|_| self.timeout_error("connect to", time_limit, &last_error))
+        timeout(time_limit, attempts)
+            .await
+            .map_err(|_| self.timeout_error("connect to", time_limit, &last_error))
     }
 }
 

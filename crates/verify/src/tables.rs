@@ -31,7 +31,6 @@ pub struct WorkloadTables {
     pub logs: Option<AppendLogTables>,
 }
 
-/// The tables that store the append logs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AppendLogTables {
     /// The table with each log's last position. An append locks its log's row.
@@ -49,7 +48,6 @@ pub struct TableLocation {
     /// Whether the run created the schema and should drop it with the tables.
     #[serde(rename = "made")]
     pub owns_schema: bool,
-    /// The table name prefix.
     #[serde(default = "default_prefix")]
     pub prefix: String,
 }

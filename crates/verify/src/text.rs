@@ -53,7 +53,6 @@ impl VerifyReport {
         write_list(f, "fork", self.forked, &self.forks)
     }
 
-    /// Returns the last line of the report.
     fn summary_line(&self) -> String {
         match self.outcome {
             VerifyOutcome::Passed => {

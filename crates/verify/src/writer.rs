@@ -18,22 +18,17 @@ use super::tables::WorkloadTables;
 
 const RECONNECT_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The configuration of a write workload.
 #[derive(Debug, Clone)]
 pub struct WorkloadConfig {
-    /// The endpoint to write to.
     pub endpoint: MysqlEndpoint,
-    /// The tables to write to.
     pub tables: WorkloadTables,
     /// The number of clients, excluding the probe. Each writes sequentially.
     pub clients: u32,
     /// The pause between a client's writes.
     pub pause: Duration,
-    /// The interval between probe writes.
     pub probe_interval: Duration,
     /// The maximum number of probes in flight.
     pub max_concurrent_probes: usize,
-    /// The ID of the first write.
     pub first_id: u64,
     /// Whether to query the GTID of each acknowledged write.
     pub track_gtids: bool,
@@ -163,7 +158,7 @@ impl WorkloadState {
         match &self.config.tables.logs {
             Some(logs) if turn.is_multiple_of(2) => {
                 let log = turn / 2 % logs.count;
-                self.append(pending, (logs, log), session).await
+                self.append(pending, logs, log, session).await
             }
             Some(_) | None => self.insert(pending, session).await,
         }

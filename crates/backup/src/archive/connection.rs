@@ -122,13 +122,12 @@ impl DumpConnection {
 
 fn tls_config(directory: &Path) -> io::Result<ClientConfig> {
     let certificates = |file| {
-        let all = CertificateDer::pem_file_iter(directory.join(file)).and_then(Iterator::collect);
-        all.map_err(io::Error::other)
+        CertificateDer::pem_file_iter(directory.join(file))
+            .and_then(Iterator::collect)
+            .map_err(io::Error::other)
     };
-    let (trusted, chain): (Vec<_>, Vec<_>) = (
-        certificates(layout::TLS_CA)?,
-        certificates(layout::TLS_CERT)?,
-    );
+    let trusted: Vec<_> = certificates(layout::TLS_CA)?;
+    let chain = certificates(layout::TLS_CERT)?;
     let key = PrivateKeyDer::from_pem_file(directory.join(layout::TLS_KEY));
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trusted);

@@ -112,8 +112,11 @@ pub(super) fn backup_needed(
     end: &SegmentHeader,
     primary: Series,
 ) -> Option<Problem> {
-    let manifests = catalog.backups.iter().map(|backup| &backup.manifest);
-    let since_break = manifests.filter(|it| it.first_segment >= end.last_break.sequence);
+    let since_break = catalog
+        .backups
+        .iter()
+        .map(|backup| &backup.manifest)
+        .filter(|it| it.first_segment >= end.last_break.sequence);
     // During an upgrade, a replica can be newer than the primary.
     let newest = since_break.map(|it| Series::of(&it.mysql_version)).max();
     let (reason, message) = match (newest, end.last_break.kind) {

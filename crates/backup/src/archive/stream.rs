@@ -125,7 +125,6 @@ impl BinlogStream {
         Ok(())
     }
 
-    /// Discards the pending transaction.
     pub(super) async fn skip_transaction(&mut self) -> io::Result<()> {
         self.accept();
         while self.next_chunk().await?.is_some() {}

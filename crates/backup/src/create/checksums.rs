@@ -75,8 +75,10 @@ pub(super) async fn read_checksums(server: &mut Server) -> Result<Checksums, Bac
             let definition = definitions.get(name).copied();
             checksums.push((name.clone(), Checksum { rows, definition }));
         }
-        let disconnected = connection.disconnect().await;
-        disconnected.map_err(BackupError::sql("disconnect from the temporary server"))?;
+        connection
+            .disconnect()
+            .await
+            .map_err(BackupError::sql("disconnect from the temporary server"))?;
         Ok(checksums)
     });
     let checksums = try_join_all(sessions).await?;

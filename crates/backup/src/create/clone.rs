@@ -44,8 +44,8 @@ pub(super) async fn clone_donor<'a>(
         ("clone-ssl-ca", layout::TLS_CA),
         ("clone-ssl-cert", layout::TLS_CERT),
         ("clone-ssl-key", layout::TLS_KEY),
-    ];
-    let tls = tls.map(|(name, file)| path_option(name, &options.tls_dir.join(file)));
+    ]
+    .map(|(name, file)| path_option(name, &options.tls_dir.join(file)));
     let mut arguments = tls.to_vec();
     arguments.push(format!("--clone-valid-donor-list={donor}"));
     let [recipient, workspace] = ["recipient", "copy"].map(|name| Workspace {

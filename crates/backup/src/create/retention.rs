@@ -24,8 +24,12 @@ pub(super) struct RetentionPlan {
 impl RetentionPlan {
     /// Expires the backups at the positions that satisfy `is_expired`.
     fn new(catalog: &Catalog, is_expired: impl Fn(usize) -> bool) -> Self {
-        let manifests = catalog.backups.iter().map(|it| &it.manifest).enumerate();
-        let (expired, kept): (Vec<_>, Vec<_>) = manifests.partition(|it| is_expired(it.0));
+        let (expired, kept): (Vec<_>, Vec<_>) = catalog
+            .backups
+            .iter()
+            .map(|it| &it.manifest)
+            .enumerate()
+            .partition(|it| is_expired(it.0));
         Self {
             expired: expired.iter().map(|it| it.1.id.clone()).collect(),
             first_kept_segment: kept.iter().map(|it| it.1.first_segment).min().unwrap_or(0),

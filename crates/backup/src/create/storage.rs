@@ -226,8 +226,10 @@ mod tests {
                 id: id.to_owned(),
                 ..Manifest::default()
             };
-            let uploaded = storage.upload(&stale, &mut manifest, source.path(), &progress);
-            uploaded.await.unwrap();
+            storage
+                .upload(&stale, &mut manifest, source.path(), &progress)
+                .await
+                .unwrap();
             manifest
         };
         storage.publish(&upload("published").await).await.unwrap();

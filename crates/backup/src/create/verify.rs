@@ -71,8 +71,11 @@ impl Verifier<'_> {
         let mut built = build.run(self.workspace, &Progress::default()).await?;
         let actual = read_checksums(&mut built.server).await?;
         built.server.shut_down().await?;
-        let names = self.expected.keys().chain(actual.keys());
-        let mut comparable = names.filter(|name| !built.incomplete_tables.contains(name));
+        let mut comparable = self
+            .expected
+            .keys()
+            .chain(actual.keys())
+            .filter(|name| !built.incomplete_tables.contains(name));
         let Some(table) = comparable.find(|it| self.expected.get(*it) != actual.get(*it)) else {
             return Ok(());
         };
@@ -102,8 +105,11 @@ pub(super) fn replay_bases<'a>(
     let compared = usable.clone().filter(|it| it.verification.is_some());
     let trusted = compared.clone().chain(usable).find(|it| !it.has_drifted());
     let drifted = compared.take(1).filter(|it| it.has_drifted());
-    let bases = trusted.into_iter().chain(drifted);
-    bases.map(|backup| &backup.manifest).collect()
+    trusted
+        .into_iter()
+        .chain(drifted)
+        .map(|backup| &backup.manifest)
+        .collect()
 }
 
 #[cfg(test)]

@@ -14,7 +14,6 @@ use crate::{
     store::Store,
 };
 
-/// What to build.
 pub(crate) struct Build<'a> {
     pub(crate) store: &'a Store,
     /// The manifest must list its pieces.

@@ -63,11 +63,12 @@ pub(super) async fn open_source(root: &Store, name: &ClusterName) -> Result<Stor
         return Ok(root.child(&first.cluster.directory()));
     }
     let describe = |has_backup: bool, label: &str| {
-        let matching = choices.iter().filter(|it| it.has_backup == has_backup);
-        let described = matching.map(|Namesake { cluster, time, .. }| match time {
-            Some(time) => format!("{cluster} ({label}: {time})"),
-            None => format!("{cluster} ({label}: unreadable)"),
-        });
+        let described = choices.iter().filter(|it| it.has_backup == has_backup).map(
+            |Namesake { cluster, time, .. }| match time {
+                Some(time) => format!("{cluster} ({label}: {time})"),
+                None => format!("{cluster} ({label}: unreadable)"),
+            },
+        );
         described.collect::<Vec<_>>().join(", ")
     };
     let mut message = format!(
@@ -189,11 +190,15 @@ fn candidates<'a>(
     if let Some(backup) = all.clone().find(|it| named == Some(&it.manifest.id)) {
         return Ok(vec![backup]);
     }
-    let matching = all.filter(|it| named.is_none_or(|name| it.manifest.name == name));
-    let candidates: Vec<&Backup> = matching.collect();
+    let candidates: Vec<&Backup> = all
+        .filter(|it| named.is_none_or(|name| it.manifest.name == name))
+        .collect();
     if let (Some(name), [_, _, ..]) = (named, candidates.as_slice()) {
-        let manifests = candidates.iter().rev().map(|it| &it.manifest);
-        let choices = manifests.map(|it| format!("{} (taken at {:.0})", it.id, it.taken_at));
+        let choices = candidates
+            .iter()
+            .rev()
+            .map(|it| &it.manifest)
+            .map(|it| format!("{} (taken at {:.0})", it.id, it.taken_at));
         return Err(BackupError::Unrestorable(format!(
             "{} backups are named {name:?}. Specify one by its ID: {}",
             candidates.len(),

@@ -113,15 +113,19 @@ async fn build(
 
 fn store_warnings(catalog: &Catalog, plan: &RestorePlan) -> Vec<String> {
     let verification = plan.backup.verification.as_ref();
-    let failed = verification.and_then(|it| it.problem.as_ref());
-    let failed = failed.map(|it| format!("The backup's verification failed: {}", it.message));
+    let failed = verification
+        .and_then(|it| it.problem.as_ref())
+        .map(|it| format!("The backup's verification failed: {}", it.message));
     let damaged = catalog
         .damaged
         .values()
         .next_back()
         .map(|error| format!("A backup was ignored: {error}."));
-    let warnings = failed.into_iter().chain(damaged);
-    warnings.map(|it| shorten(&it, TEXT_BYTES_MAX)).collect()
+    failed
+        .into_iter()
+        .chain(damaged)
+        .map(|it| shorten(&it, TEXT_BYTES_MAX))
+        .collect()
 }
 
 /// Takes the agent's volume lock, then checks that the volume has no data.

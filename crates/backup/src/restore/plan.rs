@@ -207,8 +207,8 @@ pub(crate) mod tests {
         };
         let select = |target| {
             let all: Vec<&Backup> = backups.iter().collect();
-            let selected = select_base(&all, &segment, &set(target), Series::of("8.4.0"));
-            selected.map(|backup| backup.manifest.id.as_str())
+            select_base(&all, &segment, &set(target), Series::of("8.4.0"))
+                .map(|backup| backup.manifest.id.as_str())
         };
         assert_eq!(select("a:1-7,b:1-3"), Some("new"));
         assert_eq!(select("a:1-7,b:1"), Some("old"));

@@ -171,8 +171,10 @@ async fn wait_for_applier(server: &mut Server, gtids: &GtidSet) -> Result<(), Ba
     while server.query::<u8>(&wait).await? != [0] {
         let status: Vec<Row> = server.query("SHOW REPLICA STATUS").await?;
         let column = |name: &str| -> String {
-            let value = status.first().and_then(|row| row.get_opt(name)?.ok());
-            value.unwrap_or_default()
+            status
+                .first()
+                .and_then(|row| row.get_opt(name)?.ok())
+                .unwrap_or_default()
         };
         let workers: Vec<(u32, String)> = server.query(WORKERS_QUERY).await?;
         let missing = gtids.subtract(&server.executed_gtids().await?);

@@ -287,8 +287,10 @@ mod tests {
         crate::install_crypto_provider();
         let options = store_options(arguments);
         let secret = Secret::read(&options).unwrap();
-        let result = connect(&options, &secret, Checksums::Sent, &|_| None);
-        result.map(drop).unwrap_err().to_string()
+        connect(&options, &secret, Checksums::Sent, &|_| None)
+            .map(drop)
+            .unwrap_err()
+            .to_string()
     }
 
     #[test]

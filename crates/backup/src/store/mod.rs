@@ -41,7 +41,6 @@ pub(crate) struct Store {
     first_listed: Option<Arc<OnceLock<Path>>>,
 }
 
-/// The outcome of a conditional create.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Creation {
     Created,

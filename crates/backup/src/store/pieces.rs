@@ -185,8 +185,9 @@ struct BlockWriter {
 impl BlockWriter {
     fn send(&mut self) -> io::Result<()> {
         let block = std::mem::replace(&mut self.buffer, Vec::with_capacity(BLOCK_BYTES));
-        let sent = self.sender.blocking_send(block);
-        sent.map_err(|_| io::ErrorKind::BrokenPipe.into())
+        self.sender
+            .blocking_send(block)
+            .map_err(|_| io::ErrorKind::BrokenPipe.into())
     }
 }
 

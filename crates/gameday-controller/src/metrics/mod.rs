@@ -24,7 +24,6 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::registry::Registry;
 
-/// The controller's metrics.
 pub struct Metrics {
     registry: Registry,
     pub(crate) cache: ResourceCache,
@@ -34,14 +33,12 @@ pub struct Metrics {
     pub(crate) leading: Gauge,
 }
 
-/// Labels of the API write counter.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(crate) struct WriteLabels {
     pub(crate) verb: String,
     pub(crate) resource: String,
 }
 
-/// Labels of the error counter.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(crate) struct ErrorLabels {
     pub(crate) step: &'static str,
@@ -82,7 +79,6 @@ impl Metrics {
         Arc::new(metrics)
     }
 
-    /// Encodes the metrics as OpenMetrics text.
     pub fn encode_text(&self) -> String {
         let mut text = String::new();
         match prometheus_client::encoding::text::encode(&mut text, &self.registry) {
@@ -155,8 +151,10 @@ fn readable_objects<K>(store: &Store<DeserializeGuard<K>>) -> Vec<Arc<K>>
 where
     K: kube::Resource<DynamicType = ()> + Clone + 'static,
 {
-    let objects = store.state().into_iter();
-    let readable = objects.filter_map(|object| object.0.clone().ok());
+    let readable = store
+        .state()
+        .into_iter()
+        .filter_map(|object| object.0.clone().ok());
     readable.map(Arc::new).collect()
 }
 
@@ -186,7 +184,6 @@ struct ClusterRunMetrics {
     missed: i64,
 }
 
-/// The values of the `last_*` metrics.
 #[derive(Debug, PartialEq)]
 struct LastRunMetrics {
     verdict: Verdict,
@@ -241,8 +238,12 @@ fn aggregate_by_cluster(
         );
         let summary = all.entry(key.clone()).or_default();
         let Some(status) = &run.status else { continue };
-        let faults = status.drills.iter().flat_map(|drill| &drill.faults);
-        let active = faults.filter(|fault| fault.undone_at.is_none()).count();
+        let active = status
+            .drills
+            .iter()
+            .flat_map(|drill| &drill.faults)
+            .filter(|fault| fault.undone_at.is_none())
+            .count();
         summary.faults_active += i64::try_from(active).unwrap_or(i64::MAX);
         if let Some(verdict) = status
             .verdict
@@ -282,8 +283,12 @@ impl FinishedRun<'_> {
     /// Whether this run passed and repeated every drill named in the findings of `other`, or all of
     /// its drills if none is named.
     fn resolves_findings_of(&self, other: &Self) -> bool {
-        let findings = other.status.findings.iter();
-        let named: Vec<&String> = findings.filter_map(|value| value.drill.as_ref()).collect();
+        let named: Vec<&String> = other
+            .status
+            .findings
+            .iter()
+            .filter_map(|value| value.drill.as_ref())
+            .collect();
         let has_finding = |drill: &&DrillRecord| named.is_empty() || named.contains(&&drill.name);
         let was_repeated = |drill: &DrillRecord| {
             let mut drills = self.status.drills.iter();

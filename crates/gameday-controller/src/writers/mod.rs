@@ -34,11 +34,8 @@ const CREATE_TABLES_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// The cluster and credentials for test writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WriterTarget {
-    /// The cluster's namespace.
     pub namespace: String,
-    /// The cluster's name.
     pub cluster: String,
-    /// The number of instances.
     pub instances: u32,
     /// The application's account.
     pub account: MysqlCredentials,
@@ -65,7 +62,6 @@ pub trait WorkloadDatabase: Send + Sync {
         at: WriterTarget,
         history: Arc<WriteHistory>,
     ) -> BoxFuture<'static, Vec<ServerReadResult>>;
-    /// Drops the test tables.
     fn drop_tables(&self, at: WriterTarget) -> BoxFuture<'static, Result<(), String>>;
 }
 
@@ -272,10 +268,8 @@ impl WriterRegistry {
     }
 }
 
-/// The file name suffix of a write history.
 pub(crate) const HISTORY_FILE_SUFFIX: &str = ".writes.jsonl";
 
-/// The background task of one writer.
 struct WriterTask {
     database: Arc<dyn WorkloadDatabase>,
     clock: Clock,

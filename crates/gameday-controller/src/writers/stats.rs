@@ -77,8 +77,10 @@ fn longest_gap(successes: &[u64], now: u64) -> (u64, Option<u64>) {
     let ongoing = successes
         .last()
         .map(|last| (now.saturating_sub(*last), None));
-    let all = ended.chain(ongoing);
-    all.max_by_key(|(length, _)| *length).unwrap_or_default()
+    ended
+        .chain(ongoing)
+        .max_by_key(|(length, _)| *length)
+        .unwrap_or_default()
 }
 
 #[cfg(test)]

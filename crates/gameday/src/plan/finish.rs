@@ -142,8 +142,11 @@ pub(super) fn plan_fault_revert(observed: &Observed, mut status: GameDayRunStatu
         return PhasePlan::with_action(status, Action::RevertFaults { instance });
     }
     let has_unreverted_fault = |name: &str| {
-        let faults = status.drills.iter().flat_map(|drill| &drill.faults);
-        let mut unreverted = faults.filter(|fault| fault.undone_at.is_none());
+        let mut unreverted = status
+            .drills
+            .iter()
+            .flat_map(|drill| &drill.faults)
+            .filter(|fault| fault.undone_at.is_none());
         unreverted.any(|fault| fault.instance == name)
     };
     unconfirmed.retain(|name| {

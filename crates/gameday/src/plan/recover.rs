@@ -122,8 +122,8 @@ fn unreverted_settings(observed: &Observed, record: &DrillRecord) -> Vec<String>
             has_unreverted_settings(&fault_id(observed, &record.name, fault), instance)
         })
     });
-    let instances = faults.map(|fault| &fault.instance);
-    instances
+    faults
+        .map(|fault| &fault.instance)
         .map(|instance| format!("The operator did not revert the changed settings on {instance}."))
         .collect()
 }

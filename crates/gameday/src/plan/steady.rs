@@ -103,9 +103,9 @@ fn failure_after_recovery(
         (Some(unsteady), within),
         (stabilization_start_time(status), STABILIZATION_TIMEOUT),
     ];
-    let mut limits = limits.into_iter();
-    let (_, limit) =
-        limits.find(|(since, limit)| since.is_some_and(|at| observed.now > at + *limit))?;
+    let (_, limit) = limits
+        .into_iter()
+        .find(|(since, limit)| since.is_some_and(|at| observed.now > at + *limit))?;
     Some(format!(
         "Drill {name} failed after initial recovery. The cluster did not stabilize within {}. \
          {reason}",

@@ -14,15 +14,12 @@ pub const WOULD_BE_REFUSED: &str = "WouldBeRefused";
 /// A GameDay and its runs.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ObservedGameDay {
-    /// The current time.
     pub now: Timestamp,
     pub name: String,
-    /// The creation timestamp.
     pub created: Timestamp,
     /// `metadata.generation`.
     pub generation: i64,
     pub spec: GameDaySpec,
-    /// The stored status.
     pub status: GameDayStatus,
     /// Its runs, in any order.
     pub runs: Vec<RunSummary>,
@@ -35,7 +32,6 @@ pub struct ObservedGameDay {
 pub struct RunSummary {
     pub name: String,
     pub uid: String,
-    /// The creation timestamp.
     pub created: Timestamp,
     /// The verdict, or `None` until the run finishes.
     pub verdict: Option<Verdict>,
@@ -182,8 +178,7 @@ fn last_missed(
 ) -> Option<Time> {
     let newly_missed = || {
         let schedule = schedule.as_ref().ok()?.as_ref()?;
-        let next = &observed.status.next_run;
-        let next = next.as_ref()?;
+        let next = observed.status.next_run.as_ref()?;
         let is_expired = observed.now >= next.0 + schedule.window;
         let (run, _) = run_name_and_seed(observed, next.0);
         let was_created = observed.runs.iter().any(|existing| existing.name == run);

@@ -78,8 +78,11 @@ fn pod_template(
     pod.container.image = Some(agent_image.to_owned());
     // For HTTPS_PROXY and NO_PROXY, which may come from `envFrom` or refer to other variables.
     environment::inherit_variables(&mut pod.container, &cluster.pod_template);
-    let custom = backup.spec.archiver_resources.clone();
-    let amounts = custom.unwrap_or_else(|| resources::archiver(&cluster.resources));
+    let amounts = backup
+        .spec
+        .archiver_resources
+        .clone()
+        .unwrap_or_else(|| resources::archiver(&cluster.resources));
     pod.container.resources = Some(resource_requirements(&amounts));
     pod.container.liveness_probe = Some(probe("/livez", 10, 6));
     pod.container.readiness_probe = Some(probe("/readyz", 5, 3));

@@ -81,8 +81,10 @@ pub fn backup_job(
     let class = storage_class_name.or_else(|| cluster.storage.storage_class_name.clone());
     let deadline = deadline_seconds(&size);
     pod.add_volume(mount("scratch", SCRATCH_DIR), scratch_volume(size, class));
-    let custom = spec.resources.clone();
-    let amounts = custom.unwrap_or_else(|| resources::backup_job(&cluster.resources));
+    let amounts = spec
+        .resources
+        .clone()
+        .unwrap_or_else(|| resources::backup_job(&cluster.resources));
     run_in_mysql_image(&mut pod, cluster, &amounts);
     let labels = workload_labels(cluster, Component::Backup);
     let mut metadata = owner::owned_metadata(cluster, names::backup_job(&cluster.name), labels);

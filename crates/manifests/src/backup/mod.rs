@@ -22,7 +22,6 @@ pub use jobs::{BackupRequest, backup_job, restore_job};
 
 /// Label with the cluster's name on archiver, backup and restore Pods.
 pub const POD_LABEL: &str = "mysql.katazuke.dev/backup";
-/// The component label of archiver Pods.
 pub const ARCHIVER_COMPONENT: &str = Component::Archiver.as_str();
 /// The name of the main container of archiver, backup and restore Pods.
 pub const CONTAINER: &str = "katazuke";

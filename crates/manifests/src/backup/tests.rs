@@ -70,8 +70,10 @@ fn templates(cluster: &ValidatedCluster) -> [PodTemplateSpec; 3] {
 fn store_args(template: &Value) -> Vec<&str> {
     let args = template["spec"]["containers"][0]["args"]
         .as_array()
-        .unwrap();
-    let args = args.iter().skip(2).map(|arg| arg.as_str().unwrap());
+        .unwrap()
+        .iter()
+        .skip(2)
+        .map(|arg| arg.as_str().unwrap());
     args.take_while(|arg| !arg.starts_with("--cluster="))
         .collect()
 }
@@ -279,8 +281,12 @@ fn jobs_read_the_files_of_the_instances_but_cannot_change_them() {
         ]);
         assert_eq!(added(&spec["containers"][0]["volumeMounts"]), mounts);
         let names = ["initContainers", "containers"].map(|kind| {
-            let containers = spec[kind].as_array().unwrap().iter();
-            containers.map(|it| &it["name"]).collect::<Vec<_>>()
+            spec[kind]
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|it| &it["name"])
+                .collect::<Vec<_>>()
         });
         assert_eq!(json!(names), json!([["agent", "copy"], ["katazuke"]]));
         let copied_to = &spec["initContainers"][1]["volumeMounts"];

@@ -15,7 +15,6 @@ pub(crate) use plugins::{COMPONENTS_OPTION, component_list, is_component_name};
 /// Bounds the length of status messages.
 const REPORTED_ITEMS_MAX: usize = 20;
 
-/// The result of [`resolve_config`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResolvedConfig {
     /// Replaces [`ValidatedCluster::config`]. A repeated option has one value per line.

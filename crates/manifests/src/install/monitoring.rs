@@ -24,8 +24,8 @@ fn scrape_jobs() -> [ScrapeJob; 3] {
     let instances = [
         (COMPONENT, Component::Instance.as_str()),
         (MANAGED_BY, KATAZUKE),
-    ];
-    let instances = instances.map(|(key, value)| (key.to_owned(), value.to_owned()));
+    ]
+    .map(|(key, value)| (key.to_owned(), value.to_owned()));
     [
         ScrapeJob {
             job: "katazuke-operator",

@@ -170,7 +170,6 @@ pub(super) fn leader_election_rules(name: &str) -> [PolicyRule; 2] {
     ]
 }
 
-/// Restricts a rule to the named objects.
 pub(super) fn restrict_to_names(rule: PolicyRule, names: &[&str]) -> PolicyRule {
     let names = names.iter().map(|&name| name.to_owned());
     PolicyRule {

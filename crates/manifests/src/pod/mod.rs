@@ -25,7 +25,6 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use std::collections::BTreeMap;
 use wire::layout;
 
-/// The container in which mysqld runs.
 pub const MYSQLD_CONTAINER: &str = "mysqld";
 /// The init container that installs the agent.
 pub(crate) const AGENT_CONTAINER: &str = "agent";
@@ -43,7 +42,6 @@ const SECRET_MODE: i32 = 0o440;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InstanceGeneration {
     pub ordinal: u32,
-    /// The generation of its volume.
     pub generation: u32,
 }
 

@@ -30,15 +30,11 @@ pub struct InvalidField {
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct ValidatedCluster {
-    /// Name of the resource.
     pub name: String,
-    /// Namespace of the resource.
     pub namespace: String,
-    /// UID of the resource.
     pub uid: String,
     /// Number of instances, 1 to 9.
     pub replicas: u32,
-    /// Image of mysqld.
     pub image: String,
     /// The volume of each instance.
     pub storage: StorageSpec,
@@ -48,11 +44,8 @@ pub struct ValidatedCluster {
     pub config: BTreeMap<String, String>,
     /// The user's option file.
     pub config_map_ref: Option<ConfigMapRef>,
-    /// Pod customization.
     pub pod_template: PodTemplate,
-    /// Primary Service customization.
     pub primary_service: ServiceTemplate,
-    /// Replica Service customization.
     pub replica_service: ServiceTemplate,
     /// Server certificate settings.
     pub tls: TlsSpec,
@@ -66,7 +59,6 @@ pub struct ValidatedCluster {
     pub protection: bool,
     /// The highest blast class allowed for game days; `None` disallows them.
     pub blast_class_max: Option<u32>,
-    /// Backups and binlog archiving.
     pub backup: Option<ValidatedBackup>,
     /// The source of the initial data.
     pub restore: Option<RestoreSpec>,

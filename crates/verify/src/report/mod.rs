@@ -51,13 +51,10 @@ pub enum VerifyOutcome {
     Inconclusive,
 }
 
-/// The findings of a run.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct VerifyReport {
-    /// The overall result.
     pub outcome: VerifyOutcome,
-    /// The number of attempted writes.
     pub attempted: usize,
     /// The number of acknowledged writes.
     pub ok: usize,
@@ -73,7 +70,6 @@ pub struct VerifyReport {
     pub acknowledged_by: Vec<AcknowledgingServer>,
     /// The result for each server, starting with the endpoint.
     pub instances: Vec<InstanceReport>,
-    /// The number of lost writes.
     pub lost: usize,
     pub lost_writes: Vec<LostWrite>,
     /// The number of unexpected rows, whose write failed or was never attempted.
@@ -88,7 +84,6 @@ pub struct VerifyReport {
     pub notes: Vec<String>,
 }
 
-/// A server that acknowledged writes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct AcknowledgingServer {
     /// `@@server_uuid`.
@@ -162,7 +157,7 @@ pub fn build_verify_report(
     let instances: Vec<InstanceReport> = read_results
         .iter()
         .zip(&verdicts)
-        .map(instance_report)
+        .map(|(read_result, verdict)| instance_report(read_result, verdict.as_ref()))
         .collect();
     // The write counts do not depend on any server's contents.
     let totals = DurabilityCheck::compare(history, &BTreeSet::new());
@@ -205,9 +200,10 @@ pub fn build_verify_report(
 }
 
 fn instance_report(
-    (read_result, verdict): (&ServerReadResult, &Option<DurabilityCheck>),
+    read_result: &ServerReadResult,
+    verdict: Option<&DurabilityCheck>,
 ) -> InstanceReport {
-    let missing_writes = verdict.as_ref().map_or(0, |verdict| verdict.lost.len());
+    let missing_writes = verdict.map_or(0, |verdict| verdict.lost.len());
     let not_compared = match (&read_result.snapshot, &read_result.catch_up_state) {
         (Err(reason), _) => Some(reason.clone()),
         // Lag matters only if writes are missing.

@@ -107,8 +107,9 @@ impl ServerModel {
 
     /// Whether an acknowledged append read this write.
     fn was_read_by_append(&self, id: u64) -> bool {
-        let links = self.attempts.iter().filter(|it| it.is_acknowledged());
-        links
+        self.attempts
+            .iter()
+            .filter(|it| it.is_acknowledged())
             .filter_map(|it| it.link)
             .any(|link| link.previous == id)
     }
