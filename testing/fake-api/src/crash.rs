@@ -39,13 +39,13 @@ pub struct InFlightCall {
 
 impl CrashInjector {
     /// Schedules a crash at the given call, where 0 is the next one.
-    pub fn crash_at(&self, call: usize, side: CrashTiming) {
-        self.crash_at_matching(|_| true, call, side);
+    pub fn crash_at(&self, call: usize, timing: CrashTiming) {
+        self.crash_at_matching(|_| true, call, timing);
     }
 
     /// Schedules a crash, counting only calls that match the filter.
-    pub fn crash_at_matching(&self, kind: CallFilter, call: usize, side: CrashTiming) {
-        self.inner.lock().unwrap().crash = Some((call, side, kind));
+    pub fn crash_at_matching(&self, filter: CallFilter, call: usize, timing: CrashTiming) {
+        self.inner.lock().unwrap().crash = Some((call, timing, filter));
     }
 
     /// Returns the descriptions of all calls, in order.
@@ -68,22 +68,22 @@ impl CrashInjector {
     }
 
     /// Records the start of a call. Never returns if the process terminates before the call.
-    pub async fn before_call(&self, what: impl FnOnce() -> String) -> InFlightCall {
+    pub async fn before_call(&self, description: impl FnOnce() -> String) -> InFlightCall {
         if self.terminated.is_cancelled() {
             pending::<()>().await;
         }
         let crash = {
             let mut inner = self.inner.lock().unwrap();
-            let what = what();
+            let description = description();
             let crash = match &mut inner.crash {
-                Some((left, side, kind)) if kind(&what) => {
-                    let is_last = *left == 0;
-                    *left = left.wrapping_sub(1);
-                    is_last.then_some(*side)
+                Some((remaining, timing, filter)) if filter(&description) => {
+                    let is_last = *remaining == 0;
+                    *remaining = remaining.wrapping_sub(1);
+                    is_last.then_some(*timing)
                 }
                 Some(_) | None => None,
             };
-            inner.calls.push(what);
+            inner.calls.push(description);
             crash
         };
         if crash == Some(CrashTiming::Before) {
@@ -96,8 +96,8 @@ impl CrashInjector {
     }
 
     /// Completes a call. Never returns if the process terminates before the response.
-    pub async fn after_call(&self, passage: InFlightCall) {
-        if passage.crash_after {
+    pub async fn after_call(&self, in_flight: InFlightCall) {
+        if in_flight.crash_after {
             self.terminate();
         }
         if self.terminated.is_cancelled() {

@@ -25,38 +25,38 @@ const UNMANAGED_METADATA: [&str; 8] = [
 
 impl ManagedFields {
     /// Records the ownership changes of a create, update or merge patch.
-    pub(crate) fn update(&mut self, former: &Value, object: &Value, by: &str) {
-        let before = leaf_fields(former);
+    pub(crate) fn update(&mut self, previous: &Value, object: &Value, manager: &str) {
+        let before = leaf_fields(previous);
         let after = leaf_fields(object);
         let touched = |path: &Path| before.get(path) != after.get(path);
         for owned in self.0.values_mut() {
             owned.retain(|path| !touched(path));
         }
-        let own = self.0.entry(by.to_owned()).or_default();
+        let own = self.0.entry(manager.to_owned()).or_default();
         own.extend(after.keys().filter(|path| touched(path)).cloned());
     }
 
     /// Returns the applied object, or the conflicting fields and their managers.
     pub(crate) fn apply(
         &mut self,
-        former: &Value,
-        wanted: &Value,
-        by: &str,
+        previous: &Value,
+        patch: &Value,
+        manager: &str,
         force: bool,
     ) -> Result<Value, Vec<(String, String)>> {
-        let present = leaf_fields(former);
-        let set = leaf_fields(wanted);
+        let current = leaf_fields(previous);
+        let set = leaf_fields(patch);
         let mut conflicts = Vec::new();
         for (path, value) in set
             .iter()
-            .filter(|(path, value)| present.get(*path) != Some(*value))
+            .filter(|(path, value)| current.get(*path) != Some(*value))
         {
-            let others = self.0.iter_mut().filter(|(manager, _)| *manager != by);
-            for (manager, owned) in others.filter(|(_, owned)| owned.contains(path)) {
+            let others = self.0.iter_mut().filter(|(other, _)| *other != manager);
+            for (other, owned) in others.filter(|(_, owned)| owned.contains(path)) {
                 if force {
                     owned.remove(path);
                 } else {
-                    conflicts.push((format!(".{}", path.join(".")), manager.clone()));
+                    conflicts.push((format!(".{}", path.join(".")), other.clone()));
                 }
             }
             let _ = value;
@@ -65,17 +65,17 @@ impl ManagedFields {
             return Err(conflicts);
         }
         let names: BTreeSet<Path> = set.keys().cloned().collect();
-        let former_names = self
+        let previous_names = self
             .0
-            .insert(by.to_owned(), names.clone())
+            .insert(manager.to_owned(), names.clone())
             .unwrap_or_default();
-        let mut object = former.clone();
-        for path in former_names.difference(&names) {
+        let mut object = previous.clone();
+        for path in previous_names.difference(&names) {
             if !self.0.values().any(|owned| owned.contains(path)) {
                 remove_field(&mut object, path);
             }
         }
-        merge(&mut object, wanted, false);
+        merge(&mut object, patch, false);
         Ok(object)
     }
 }
@@ -98,12 +98,12 @@ fn collect_leaf_fields<'v>(
         return;
     };
     for (key, inner) in fields {
-        let nobodys = match path.as_slice() {
+        let is_unmanaged = match path.as_slice() {
             [] => ["apiVersion", "kind"].contains(&key.as_str()),
             [one] => one == "metadata" && UNMANAGED_METADATA.contains(&key.as_str()),
             _ => false,
         };
-        if !nobodys {
+        if !is_unmanaged {
             path.push(key.clone());
             collect_leaf_fields(inner, path, found);
             path.pop();

@@ -6,7 +6,7 @@
     clippy::unwrap_used,
     clippy::panic,
     clippy::missing_panics_doc,
-    reason = "a part of tests that two crates share"
+    reason = "this crate is used only by tests"
 )]
 
 pub mod crash;
@@ -104,9 +104,9 @@ impl FakeApi {
     /// Returns the write requests so far, excluding Leases and Events.
     pub fn writes(&self) -> Vec<String> {
         let all = self.0.writes.lock().unwrap();
-        let noisy = ["leases/", "events/"];
-        let quiet = |write: &&String| !noisy.iter().any(|noise| write.contains(noise));
-        all.iter().filter(quiet).cloned().collect()
+        let excluded = ["leases/", "events/"];
+        let is_included = |write: &&String| !excluded.iter().any(|prefix| write.contains(prefix));
+        all.iter().filter(is_included).cloned().collect()
     }
 
     /// Returns the write requests so far, excluding Leases.
@@ -118,8 +118,8 @@ impl FakeApi {
             .collect()
     }
 
-    pub fn set_faults(&self, decide: Option<FaultPolicy>) {
-        *self.0.fault_policy.lock().unwrap() = decide;
+    pub fn set_faults(&self, policy: Option<FaultPolicy>) {
+        *self.0.fault_policy.lock().unwrap() = policy;
     }
 
     pub fn set_lag(&self, server: usize, lag: Lag) {
@@ -128,7 +128,7 @@ impl FakeApi {
 
     /// Closes a server's watches. With `gone`, they fail with 410 Gone, which forces a relist.
     pub fn break_watches(&self, server: usize, gone: bool) {
-        let former = {
+        let previous = {
             let server = &mut self.0.servers.lock().unwrap()[server];
             (server.gone, server.silent) = (gone, false);
             std::mem::take(&mut server.watches)
@@ -136,31 +136,31 @@ impl FakeApi {
         if gone {
             self.with_store(|store| store.compacted = store.version());
         }
-        former.cancel();
+        previous.cancel();
     }
 
     /// Makes a server's open watches hang, like connections that a load balancer has dropped.
     pub fn silence_watches(&self, server: usize) {
-        let former = {
+        let previous = {
             let server = &mut self.0.servers.lock().unwrap()[server];
             server.silent = true;
             std::mem::take(&mut server.watches)
         };
-        former.cancel();
+        previous.cancel();
     }
 
     pub fn all(&self, plural: &str) -> Vec<Value> {
         self.with_store(|store| {
-            let of = store.all().filter(|(place, _)| place.plural == plural);
-            of.map(|(_, object)| object.clone()).collect()
+            let matching = store.all().filter(|(key, _)| key.plural == plural);
+            matching.map(|(_, object)| object.clone()).collect()
         })
     }
 
     pub fn get(&self, plural: &str, namespace: &str, name: &str) -> Option<Value> {
         self.with_store(|store| {
             let mut all = store.all();
-            let found = all.find(|(place, _)| {
-                place.plural == plural && place.namespace == namespace && place.name == name
+            let found = all.find(|(key, _)| {
+                key.plural == plural && key.namespace == namespace && key.name == name
             });
             found.map(|(_, object)| object.clone())
         })
@@ -174,21 +174,21 @@ impl FakeApi {
                 .unwrap_or_default()
                 .to_owned()
         };
-        let place = ObjectKey {
+        let key = ObjectKey {
             group_version: group_version.into(),
             plural: plural.into(),
             namespace: text("namespace"),
             name: text("name"),
         };
-        self.with_store(|store| store.create(place, object, "somebody"))
+        self.with_store(|store| store.create(key, object, "somebody"))
             .unwrap();
     }
 
     /// Requests the deletion of an object as an external client.
     pub fn delete(&self, plural: &str, name: &str) {
         self.with_store(|store| {
-            if let Some(place) = store.find(plural, name).cloned() {
-                store.delete(&place, &Value::Null).unwrap();
+            if let Some(key) = store.find(plural, name).cloned() {
+                store.delete(&key, &Value::Null).unwrap();
             }
         });
     }
@@ -196,12 +196,12 @@ impl FakeApi {
     /// Updates an object as an external client.
     pub fn change(&self, plural: &str, name: &str, change: impl FnOnce(&mut Value)) {
         self.with_store(|store| {
-            let Some(place) = store.find(plural, name).cloned() else {
+            let Some(key) = store.find(plural, name).cloned() else {
                 return;
             };
-            let mut object = store.get(&place).unwrap().clone();
+            let mut object = store.get(&key).unwrap().clone();
             change(&mut object);
-            store.update(&place, object, "somebody");
+            store.update(&key, object, "somebody");
         });
     }
 
@@ -219,42 +219,42 @@ pub struct ApiConnection {
 }
 
 impl ApiConnection {
-    async fn serve(&self, asked: ApiRequest) -> Result<Response<ResponseBody>, std::io::Error> {
-        let passage = self.crash_injector.before_call(|| asked.describe()).await;
-        let fault = self.api.select_fault(&asked.call());
+    async fn serve(&self, request: ApiRequest) -> Result<Response<ResponseBody>, std::io::Error> {
+        let in_flight = self.crash_injector.before_call(|| request.describe()).await;
+        let fault = self.api.select_fault(&request.call());
         match fault {
             Some(Fault::Disconnect) => return Err(std::io::Error::other("the connection was cut")),
             Some(Fault::Delay(time)) => tokio::time::sleep(time).await,
             Some(Fault::Hang) => std::future::pending().await,
             Some(Fault::Reject(_) | Fault::NamespaceTerminating | Fault::LoseResponse) | None => {}
         }
-        let answer = match fault {
+        let response = match fault {
             Some(Fault::Reject(code)) => respond(&status(code, "Refused", "refused by the test")),
             Some(Fault::NamespaceTerminating) => respond(&request::namespace_terminating_error()),
-            _ if asked.is_watch() => {
-                let body = watch::start(&self.api, self.server, &asked);
+            _ if request.is_watch() => {
+                let body = watch::start(&self.api, self.server, &request);
                 Response::new(body)
             }
-            _ => respond(&self.handle_request(&asked)),
+            _ => respond(&self.handle_request(&request)),
         };
-        self.crash_injector.after_call(passage).await;
+        self.crash_injector.after_call(in_flight).await;
         match fault {
             Some(Fault::LoseResponse) => Err(std::io::Error::other("the answer was lost")),
-            _ => Ok(answer),
+            _ => Ok(response),
         }
     }
 
-    fn handle_request(&self, asked: &ApiRequest) -> (u16, Value) {
-        if asked.is_write() {
-            self.api.0.writes.lock().unwrap().push(asked.describe());
+    fn handle_request(&self, request: &ApiRequest) -> (u16, Value) {
+        if request.is_write() {
+            self.api.0.writes.lock().unwrap().push(request.describe());
         }
-        if asked.is_list() {
-            let behind = self.api.0.servers.lock().unwrap()[self.server].lag.delay;
+        if request.is_list() {
+            let lag = self.api.0.servers.lock().unwrap()[self.server].lag.delay;
             return self
                 .api
-                .with_store(|store| request::list(store, asked, behind));
+                .with_store(|store| request::list(store, request, lag));
         }
-        self.api.with_store(|store| request::handle(store, asked))
+        self.api.with_store(|store| request::handle(store, request))
     }
 }
 
@@ -276,7 +276,7 @@ impl tower::Service<Request<Body>> for ApiConnection {
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let this = self.clone();
-        // Nothing happens before the first poll: a call of a life that ended is never made.
+        // The request is sent on the first poll, so a crashed process never sends it.
         Box::pin(async move { this.serve(ApiRequest::read(request).await).await })
     }
 }

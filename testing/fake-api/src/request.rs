@@ -77,16 +77,16 @@ impl ApiRequest {
 
     /// Whether the object matches the label and field selectors.
     pub(crate) fn matches_selectors(&self, object: &Value) -> bool {
-        let wanted = |selector: &str| {
+        let terms = |selector: &str| {
             let all = self.query(selector).unwrap_or_default().split(',');
-            all.filter_map(|one| one.split_once('='))
+            all.filter_map(|term| term.split_once('='))
         };
         let label = |(key, value): (&str, &str)| object["metadata"]["labels"][key] == value;
         let field = |(path, value): (&str, &str)| {
             let found = object.pointer(&format!("/{}", path.replace('.', "/")));
             found.is_some_and(|found| found == value)
         };
-        wanted("labelSelector").all(label) && wanted("fieldSelector").all(field)
+        terms("labelSelector").all(label) && terms("fieldSelector").all(field)
     }
 
     /// Describes the request, such as `PATCH pods/shop-0 katazuke/routing`.
@@ -100,13 +100,13 @@ impl ApiRequest {
             "" => String::new(),
             sub => format!("/{sub}"),
         };
-        let by = self.query("fieldManager").unwrap_or_default();
+        let manager = self.query("fieldManager").unwrap_or_default();
         let record = if self.body["status"]["ha"].is_null() {
             ""
         } else {
             " ha"
         };
-        format!("{verb} {}{sub} {by}{record}", self.key.describe())
+        format!("{verb} {}{sub} {manager}{record}", self.key.describe())
             .trim_end()
             .to_owned()
     }
@@ -116,13 +116,13 @@ impl ApiRequest {
 /// path.
 fn parse_path(path: &str) -> (ObjectKey, String) {
     if let Some(document) = path.strip_prefix("/openapi/v3/") {
-        let place = ObjectKey {
+        let key = ObjectKey {
             group_version: "v3".to_owned(),
             plural: schema::PLURAL.to_owned(),
             namespace: String::new(),
             name: document.to_owned(),
         };
-        return (place, String::new());
+        return (key, String::new());
     }
     let parts: Vec<&str> = path.trim_matches('/').split('/').collect();
     let (group_version, rest) = match parts.as_slice() {
@@ -135,13 +135,13 @@ fn parse_path(path: &str) -> (ObjectKey, String) {
         rest => ("", rest),
     };
     let part = |at: usize| rest.get(at).copied().unwrap_or_default().to_owned();
-    let place = ObjectKey {
+    let key = ObjectKey {
         group_version,
         plural: part(0),
         namespace: namespace.to_owned(),
         name: part(1),
     };
-    (place, part(2))
+    (key, part(2))
 }
 
 fn parse_query(query: &str) -> Vec<(String, String)> {
@@ -184,30 +184,30 @@ fn success() -> Value {
 /// The error returned by the NamespaceLifecycle admission plugin.
 pub(crate) fn namespace_terminating_error() -> (u16, Value) {
     let message = "unable to create new content in namespace db because it is being terminated";
-    let (code, mut answer) = status(403, "Forbidden", message);
+    let (code, mut body) = status(403, "Forbidden", message);
     let cause = json!({"reason": "NamespaceTerminating", "field": "metadata.namespace"});
-    answer["details"] = json!({"causes": [cause]});
-    (code, answer)
+    body["details"] = json!({"causes": [cause]});
+    (code, body)
 }
 
 /// The newest resource version visible on a server with the given lag.
-pub(crate) fn visible_version(store: &Store, behind: Duration) -> u64 {
-    if behind.is_zero() {
+pub(crate) fn visible_version(store: &Store, lag: Duration) -> u64 {
+    if lag.is_zero() {
         return store.version();
     }
     let now = Instant::now();
-    let seen = |change: &&Change| change.at + behind <= now;
-    let newest = store.history.iter().rfind(seen);
+    let is_visible = |change: &&Change| change.at + lag <= now;
+    let newest = store.history.iter().rfind(is_visible);
     newest.map_or(0, |change| change.version)
 }
 
 /// Lists objects as seen by a server with the given lag.
-pub(crate) fn list(store: &Store, asked: &ApiRequest, behind: Duration) -> (u16, Value) {
-    let version = visible_version(store, behind);
-    let then = store.objects_at(version, &asked.key);
-    let items: Vec<&Value> = then
+pub(crate) fn list(store: &Store, request: &ApiRequest, lag: Duration) -> (u16, Value) {
+    let version = visible_version(store, lag);
+    let objects = store.objects_at(version, &request.key);
+    let items: Vec<&Value> = objects
         .into_values()
-        .filter(|object| asked.matches_selectors(object))
+        .filter(|object| request.matches_selectors(object))
         .collect();
     (
         200,
@@ -215,87 +215,92 @@ pub(crate) fn list(store: &Store, asked: &ApiRequest, behind: Duration) -> (u16,
     )
 }
 
-pub(crate) fn handle(store: &mut Store, asked: &ApiRequest) -> (u16, Value) {
-    let by = asked.query("fieldManager").unwrap_or("nobody").to_owned();
-    let done = match (asked.method.as_str(), asked.apply) {
+pub(crate) fn handle(store: &mut Store, request: &ApiRequest) -> (u16, Value) {
+    let manager = request.query("fieldManager").unwrap_or("nobody").to_owned();
+    let result = match (request.method.as_str(), request.apply) {
         ("GET", _) => store
-            .get(&asked.key)
+            .get(&request.key)
             .cloned()
             .map(|found| (200, found))
             .ok_or(NOT_FOUND),
-        // What budgets say is said by a test.
-        ("POST", _) if asked.subresource == "eviction" => store
-            .delete(&asked.key, &asked.body["deleteOptions"])
+        // Evictions ignore PodDisruptionBudgets. Tests inject rejections as faults.
+        ("POST", _) if request.subresource == "eviction" => store
+            .delete(&request.key, &request.body["deleteOptions"])
             .map(|()| (201, success())),
-        ("POST", _) if asked.query("dryRun").is_some() => Ok((201, asked.body.clone())),
+        ("POST", _) if request.query("dryRun").is_some() => Ok((201, request.body.clone())),
         ("POST", _) => store
-            .create(asked.key.clone(), asked.body.clone(), &by)
-            .map(|made| (201, made)),
+            .create(request.key.clone(), request.body.clone(), &manager)
+            .map(|created| (201, created)),
         ("DELETE", _) => store
-            .delete(&asked.key, &asked.body)
+            .delete(&request.key, &request.body)
             .map(|()| (200, success())),
-        ("PATCH", true) => return apply(store, asked, &by),
-        ("PATCH" | "PUT", _) => update(store, asked, &by),
+        ("PATCH", true) => return apply(store, request, &manager),
+        ("PATCH" | "PUT", _) => update(store, request, &manager),
         (other, _) => panic!("{other}"),
     };
-    done.unwrap_or_else(|(code, reason)| status(code, reason, reason))
+    result.unwrap_or_else(|(code, reason)| status(code, reason, reason))
 }
 
 /// Checks the request's UID and resource version against the stored object.
-fn check_preconditions(found: &Value, asked: &Value) -> Result<(), StatusError> {
-    let other = |field: &str| !asked[field].is_null() && asked[field] != found["metadata"][field];
-    if other("uid") || other("resourceVersion") {
+fn check_preconditions(found: &Value, metadata: &Value) -> Result<(), StatusError> {
+    let differs =
+        |field: &str| !metadata[field].is_null() && metadata[field] != found["metadata"][field];
+    if differs("uid") || differs("resourceVersion") {
         return Err(CONFLICT);
     }
     Ok(())
 }
 
-fn update(store: &mut Store, asked: &ApiRequest, by: &str) -> Result<(u16, Value), StatusError> {
-    let found = store.get(&asked.key).cloned().ok_or(NOT_FOUND)?;
-    check_preconditions(&found, &asked.body["metadata"])?;
+fn update(
+    store: &mut Store,
+    request: &ApiRequest,
+    manager: &str,
+) -> Result<(u16, Value), StatusError> {
+    let found = store.get(&request.key).cloned().ok_or(NOT_FOUND)?;
+    check_preconditions(&found, &request.body["metadata"])?;
     let mut object = found.clone();
-    if asked.method == Method::PUT {
-        object = asked.body.clone();
-        for kept in ["uid", "creationTimestamp", "generation", "namespace"] {
-            object["metadata"][kept] = found["metadata"][kept].clone();
+    if request.method == Method::PUT {
+        object = request.body.clone();
+        for field in ["uid", "creationTimestamp", "generation", "namespace"] {
+            object["metadata"][field] = found["metadata"][field].clone();
         }
-    } else if asked.subresource == "status" {
-        merge(&mut object["status"], &asked.body["status"], true);
+    } else if request.subresource == "status" {
+        merge(&mut object["status"], &request.body["status"], true);
     } else {
-        merge(&mut object, &asked.body, true);
+        merge(&mut object, &request.body, true);
     }
     if let Some(admission) = store.admission {
-        admission(&asked.key.plural, &mut object);
+        admission(&request.key.plural, &mut object);
     }
-    let unknown = schema::prune(store, &asked.key, &mut object);
-    if !unknown.is_empty() && asked.query("fieldValidation") == Some("Strict") {
+    let unknown = schema::prune(store, &request.key, &mut object);
+    if !unknown.is_empty() && request.query("fieldValidation") == Some("Strict") {
         return Ok(unknown_fields_error(&object, &unknown));
     }
-    let stored = store.update(&asked.key, object, by);
+    let stored = store.update(&request.key, object, manager);
     stored.map(|stored| (200, stored)).ok_or(NOT_FOUND)
 }
 
-fn apply(store: &mut Store, asked: &ApiRequest, by: &str) -> (u16, Value) {
-    let Some(found) = store.get(&asked.key).cloned() else {
-        // Nothing there can have the uid that was named.
-        if !asked.body["metadata"]["uid"].is_null() {
+fn apply(store: &mut Store, request: &ApiRequest, manager: &str) -> (u16, Value) {
+    let Some(found) = store.get(&request.key).cloned() else {
+        // A UID precondition fails if the object does not exist.
+        if !request.body["metadata"]["uid"].is_null() {
             return status(409, "Conflict", "Precondition failed: UID in precondition");
         }
         let mut object = Value::Null;
-        merge(&mut object, &asked.body, false);
-        return match store.create(asked.key.clone(), object, by) {
-            Ok(made) => (201, made),
+        merge(&mut object, &request.body, false);
+        return match store.create(request.key.clone(), object, manager) {
+            Ok(created) => (201, created),
             Err((code, reason)) => status(code, reason, reason),
         };
     };
-    if let Err((code, reason)) = check_preconditions(&found, &asked.body["metadata"]) {
+    if let Err((code, reason)) = check_preconditions(&found, &request.body["metadata"]) {
         return status(code, reason, reason);
     }
-    let force = asked.query("force") == Some("true");
-    match store.apply(&asked.key, &asked.body, by, force) {
+    let force = request.query("force") == Some("true");
+    match store.apply(&request.key, &request.body, manager, force) {
         Ok(stored) => (200, stored),
         Err(conflicts) => {
-            let (code, mut answer) = status(409, "Conflict", "Apply failed");
+            let (code, mut body) = status(409, "Conflict", "Apply failed");
             let causes: Vec<Value> = conflicts
                 .iter()
                 .map(|(field, manager)| {
@@ -303,8 +308,8 @@ fn apply(store: &mut Store, asked: &ApiRequest, by: &str) -> (u16, Value) {
                         "message": format!("conflict with \"{manager}\" using v1")})
                 })
                 .collect();
-            answer["details"] = json!({ "causes": causes });
-            (code, answer)
+            body["details"] = json!({ "causes": causes });
+            (code, body)
         }
     }
 }

@@ -10,10 +10,10 @@ use super::store::{ObjectKey, Store};
 pub const PLURAL: &str = "openapi";
 
 /// Removes unknown status fields and returns their paths.
-pub(crate) fn prune(store: &Store, place: &ObjectKey, object: &mut Value) -> Vec<String> {
+pub(crate) fn prune(store: &Store, key: &ObjectKey, object: &mut Value) -> Vec<String> {
     let mut unknown = Vec::new();
-    let published = store.all().find(|(place, _)| place.plural == PLURAL);
-    if let Some((_, document)) = published.filter(|_| place.plural == "mysqlclusters") {
+    let published = store.all().find(|(key, _)| key.plural == PLURAL);
+    if let Some((_, document)) = published.filter(|_| key.plural == "mysqlclusters") {
         let schema = &document["components"]["schemas"]["MySQLCluster"]["properties"]["status"];
         prune_value(&mut object["status"], schema, "status", &mut unknown);
     }

@@ -77,30 +77,30 @@ impl Store {
     /// Returns a copy of all objects.
     pub fn snapshot(&self) -> Vec<StoredObject> {
         let all = self.objects.iter();
-        all.map(|(place, (object, owners))| (place.clone(), object.clone(), owners.clone()))
+        all.map(|(key, (object, owners))| (key.clone(), object.clone(), owners.clone()))
             .collect()
     }
 
     /// Loads a snapshot and resets the history.
     pub fn restore(&mut self, objects: Vec<StoredObject>) {
-        for (place, object, owners) in objects {
+        for (key, object, owners) in objects {
             let version = object["metadata"]["resourceVersion"]
                 .as_str()
                 .and_then(|version| version.parse().ok())
                 .unwrap_or(0);
             self.version = self.version.max(version);
-            self.objects.insert(place, (object, owners));
+            self.objects.insert(key, (object, owners));
         }
         let at = Instant::now();
-        let begun = self.objects.iter().map(|(place, (object, _))| Change {
+        let initial = self.objects.iter().map(|(key, (object, _))| Change {
             version: self.version,
             at,
-            key: place.clone(),
+            key: key.clone(),
             kind: "ADDED",
             object: object.clone(),
             previous: Value::Null,
         });
-        self.history = begun.collect();
+        self.history = initial.collect();
         self.compacted = self.version;
     }
 
@@ -108,54 +108,51 @@ impl Store {
         self.version
     }
 
-    pub fn get(&self, place: &ObjectKey) -> Option<&Value> {
-        self.objects.get(place).map(|(object, _)| object)
+    pub fn get(&self, key: &ObjectKey) -> Option<&Value> {
+        self.objects.get(key).map(|(object, _)| object)
     }
 
     pub fn all(&self) -> impl Iterator<Item = (&ObjectKey, &Value)> {
-        self.objects
-            .iter()
-            .map(|(place, (object, _))| (place, object))
+        self.objects.iter().map(|(key, (object, _))| (key, object))
     }
 
     pub fn find(&self, plural: &str, name: &str) -> Option<&ObjectKey> {
-        let is = |place: &&ObjectKey| place.plural == plural && place.name == name;
-        self.objects.keys().find(is)
+        let matches = |key: &&ObjectKey| key.plural == plural && key.name == name;
+        self.objects.keys().find(matches)
     }
 
     /// The objects as they were at a version.
-    pub fn objects_at(&self, version: u64, of: &ObjectKey) -> BTreeMap<&ObjectKey, &Value> {
-        let mut then = BTreeMap::new();
+    pub fn objects_at(&self, version: u64, scope: &ObjectKey) -> BTreeMap<&ObjectKey, &Value> {
+        let mut objects = BTreeMap::new();
         let past = self
             .history
             .iter()
             .filter(|change| change.version <= version);
-        for change in past.filter(|change| of.matches(&change.key)) {
+        for change in past.filter(|change| scope.matches(&change.key)) {
             if change.kind == "DELETED" {
-                then.remove(&change.key);
+                objects.remove(&change.key);
             } else {
-                then.insert(&change.key, &change.object);
+                objects.insert(&change.key, &change.object);
             }
         }
-        then
+        objects
     }
 
-    /// Creates an object.
     pub fn create(
         &mut self,
-        place: ObjectKey,
+        key: ObjectKey,
         mut object: Value,
-        by: &str,
+        manager: &str,
     ) -> Result<Value, StatusError> {
-        if self.objects.contains_key(&place) {
+        if self.objects.contains_key(&key) {
             return Err((409, "AlreadyExists"));
         }
         if let Some(admission) = self.admission {
-            admission(&place.plural, &mut object);
+            admission(&key.plural, &mut object);
         }
         let uid = format!("uid-{}", self.version + 1);
         let metadata = &mut object["metadata"];
-        metadata["namespace"] = json!(place.namespace);
+        metadata["namespace"] = json!(key.namespace);
         metadata["generation"] = json!(1);
         if metadata["creationTimestamp"].is_null() {
             metadata["creationTimestamp"] = json!("2026-01-01T00:00:00Z");
@@ -164,62 +161,62 @@ impl Store {
             metadata["uid"] = json!(uid);
         }
         let mut owners = ManagedFields::default();
-        owners.update(&Value::Null, &object, by);
-        *self.counts.entry(("create", place.describe())).or_default() += 1;
-        Ok(self.put(place, object, owners, "ADDED"))
+        owners.update(&Value::Null, &object, manager);
+        *self.counts.entry(("create", key.describe())).or_default() += 1;
+        Ok(self.put(key, object, owners, "ADDED"))
     }
 
     /// Replaces an object. An identical object causes no change.
-    pub fn update(&mut self, place: &ObjectKey, object: Value, by: &str) -> Option<Value> {
-        let (former, mut owners) = self.objects.get(place).cloned()?;
-        owners.update(&former, &object, by);
-        Some(self.change(place, &former, object, owners))
+    pub fn update(&mut self, key: &ObjectKey, object: Value, manager: &str) -> Option<Value> {
+        let (previous, mut owners) = self.objects.get(key).cloned()?;
+        owners.update(&previous, &object, manager);
+        Some(self.change(key, &previous, object, owners))
     }
 
     /// Server-side apply.
     pub fn apply(
         &mut self,
-        place: &ObjectKey,
-        wanted: &Value,
-        by: &str,
+        key: &ObjectKey,
+        patch: &Value,
+        manager: &str,
         force: bool,
     ) -> Result<Value, Vec<(String, String)>> {
-        let (former, mut owners) = self.objects.get(place).cloned().unwrap_or_default();
-        let mut object = owners.apply(&former, wanted, by, force)?;
+        let (previous, mut owners) = self.objects.get(key).cloned().unwrap_or_default();
+        let mut object = owners.apply(&previous, patch, manager, force)?;
         if let Some(admission) = self.admission {
-            admission(&place.plural, &mut object);
+            admission(&key.plural, &mut object);
         }
-        Ok(self.change(place, &former, object, owners))
+        Ok(self.change(key, &previous, object, owners))
     }
 
     fn change(
         &mut self,
-        place: &ObjectKey,
-        former: &Value,
+        key: &ObjectKey,
+        previous: &Value,
         mut object: Value,
         owners: ManagedFields,
     ) -> Value {
-        if former["spec"] != object["spec"] {
-            let generation = former["metadata"]["generation"].as_u64().unwrap_or(0);
+        if previous["spec"] != object["spec"] {
+            let generation = previous["metadata"]["generation"].as_u64().unwrap_or(0);
             object["metadata"]["generation"] = json!(generation + 1);
         }
-        object["metadata"]["resourceVersion"] = former["metadata"]["resourceVersion"].clone();
-        if *former == object {
-            self.objects.insert(place.clone(), (object.clone(), owners));
+        object["metadata"]["resourceVersion"] = previous["metadata"]["resourceVersion"].clone();
+        if *previous == object {
+            self.objects.insert(key.clone(), (object.clone(), owners));
             return object;
         }
-        let held = self.is_removal_blocked(place, &object);
+        let is_blocked = self.is_removal_blocked(key, &object);
         let deleting = !object["metadata"]["deletionTimestamp"].is_null();
-        let stored = self.put(place.clone(), object, owners, "MODIFIED");
-        if deleting && !held && place.plural != "pods" {
-            self.remove(place);
+        let stored = self.put(key.clone(), object, owners, "MODIFIED");
+        if deleting && !is_blocked && key.plural != "pods" {
+            self.remove(key);
         }
         stored
     }
 
     fn put(
         &mut self,
-        place: ObjectKey,
+        key: ObjectKey,
         mut object: Value,
         owners: ManagedFields,
         kind: &'static str,
@@ -227,9 +224,9 @@ impl Store {
         self.version += 1;
         object["metadata"]["resourceVersion"] = json!(self.version.to_string());
         let stored = (object.clone(), owners);
-        let former = self.objects.insert(place.clone(), stored);
-        let former = former.map_or(Value::Null, |(former, _)| former);
-        self.record_change(place, kind, (former, object.clone()));
+        let previous = self.objects.insert(key.clone(), stored);
+        let previous = previous.map_or(Value::Null, |(previous, _)| previous);
+        self.record_change(key, kind, (previous, object.clone()));
         object
     }
 
@@ -250,59 +247,55 @@ impl Store {
     }
 
     /// Handles a delete request. Pods and objects with finalizers are only marked as terminating.
-    pub fn delete(&mut self, place: &ObjectKey, body: &Value) -> Result<(), StatusError> {
-        let found = self.get(place).cloned().ok_or(NOT_FOUND)?;
-        let asked = &body["preconditions"];
-        let other =
-            |field: &str| !asked[field].is_null() && asked[field] != found["metadata"][field];
-        if other("uid") || other("resourceVersion") {
+    pub fn delete(&mut self, key: &ObjectKey, body: &Value) -> Result<(), StatusError> {
+        let found = self.get(key).cloned().ok_or(NOT_FOUND)?;
+        let preconditions = &body["preconditions"];
+        let differs = |field: &str| {
+            !preconditions[field].is_null() && preconditions[field] != found["metadata"][field]
+        };
+        if differs("uid") || differs("resourceVersion") {
             return Err(CONFLICT);
         }
         if found["metadata"]["deletionTimestamp"].is_null() {
-            *self.counts.entry(("delete", place.describe())).or_default() += 1;
-            self.deleted.push(place.describe());
+            *self.counts.entry(("delete", key.describe())).or_default() += 1;
+            self.deleted.push(key.describe());
         }
-        let held = self.is_removal_blocked(place, &found);
-        if place.plural != "pods" && !held {
-            self.remove(place);
+        let is_blocked = self.is_removal_blocked(key, &found);
+        if key.plural != "pods" && !is_blocked {
+            self.remove(key);
             return Ok(());
         }
         if found["metadata"]["deletionTimestamp"].is_null() {
             let mut object = found;
             object["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:01Z");
-            let owners = self.objects.get(place).map(|(_, owners)| owners.clone());
-            self.put(
-                place.clone(),
-                object,
-                owners.unwrap_or_default(),
-                "MODIFIED",
-            );
+            let owners = self.objects.get(key).map(|(_, owners)| owners.clone());
+            self.put(key.clone(), object, owners.unwrap_or_default(), "MODIFIED");
         }
         Ok(())
     }
 
     /// Whether a finalizer or PVC protection blocks removal.
-    fn is_removal_blocked(&self, place: &ObjectKey, object: &Value) -> bool {
+    fn is_removal_blocked(&self, key: &ObjectKey, object: &Value) -> bool {
         let finalizers = object["metadata"]["finalizers"].as_array();
         finalizers.is_some_and(|finalizers| !finalizers.is_empty())
-            || (place.plural == "persistentvolumeclaims" && self.is_pvc_mounted(&place.name))
+            || (key.plural == "persistentvolumeclaims" && self.is_pvc_mounted(&key.name))
     }
 
     /// Whether a Pod mounts the PVC, as checked by `kubernetes.io/pvc-protection`.
-    fn is_pvc_mounted(&self, claim: &str) -> bool {
+    fn is_pvc_mounted(&self, pvc: &str) -> bool {
         self.all()
-            .any(|(_, object)| mounted_pvcs(object).any(|used| used == claim))
+            .any(|(_, object)| mounted_pvcs(object).any(|used| used == pvc))
     }
 
     /// Removes an object immediately.
-    pub fn remove(&mut self, place: &ObjectKey) {
-        let Some((former, _)) = self.objects.remove(place) else {
+    pub fn remove(&mut self, key: &ObjectKey) {
+        let Some((previous, _)) = self.objects.remove(key) else {
             return;
         };
         self.version += 1;
-        let mut object = former.clone();
+        let mut object = previous.clone();
         object["metadata"]["resourceVersion"] = json!(self.version.to_string());
-        self.record_change(place.clone(), "DELETED", (former, object));
+        self.record_change(key.clone(), "DELETED", (previous, object));
     }
 
     /// Deletes objects whose owners are all missing or in foreground deletion. Skips PVCs that are
@@ -326,26 +319,26 @@ impl Store {
                         .all(|owner| !uids.contains(owner["uid"].as_str().unwrap_or_default()))
             })
         };
-        let free = |place: &ObjectKey| {
-            place.plural != "persistentvolumeclaims" || !used.contains(place.name.as_str())
+        let is_unused = |key: &ObjectKey| {
+            key.plural != "persistentvolumeclaims" || !used.contains(key.name.as_str())
         };
         let is_protected =
             |object: &Value| object["metadata"]["labels"]["mysql.katazuke.dev/protected"] == "true";
-        // Deleted while a Pod used it.
-        let was_deleted = |place: &ObjectKey, object: &Value| {
-            place.plural == "persistentvolumeclaims"
+        // A PVC that was deleted while a Pod mounted it.
+        let was_deleted = |key: &ObjectKey, object: &Value| {
+            key.plural == "persistentvolumeclaims"
                 && !object["metadata"]["deletionTimestamp"].is_null()
         };
-        let gone: Vec<ObjectKey> = self
+        let garbage: Vec<ObjectKey> = self
             .all()
-            .filter(|(place, object)| {
-                let goes = orphaned(object) && !is_protected(object);
-                (goes || was_deleted(place, object)) && free(place)
+            .filter(|(key, object)| {
+                let is_collectable = orphaned(object) && !is_protected(object);
+                (is_collectable || was_deleted(key, object)) && is_unused(key)
             })
-            .map(|(place, _)| place.clone())
+            .map(|(key, _)| key.clone())
             .collect();
-        for place in gone {
-            let _marked_or_gone = self.delete(&place, &Value::Null);
+        for key in garbage {
+            let _result = self.delete(&key, &Value::Null);
         }
         self.finish_foreground_deletions();
     }
@@ -361,15 +354,15 @@ impl Store {
             });
             owners.any(|owner| owner["uid"] == *uid)
         };
-        let ended: Vec<ObjectKey> = self
+        let finished: Vec<ObjectKey> = self
             .all()
             .filter(|(_, object)| {
                 waits_for_dependents(object) && !has_dependents(&object["metadata"]["uid"])
             })
-            .map(|(place, _)| place.clone())
+            .map(|(key, _)| key.clone())
             .collect();
-        for place in ended {
-            self.remove(&place);
+        for key in finished {
+            self.remove(&key);
         }
     }
 }
@@ -378,7 +371,10 @@ pub const FOREGROUND_FINALIZER: &str = "foregroundDeletion";
 
 fn waits_for_dependents(object: &Value) -> bool {
     let finalizers = object["metadata"]["finalizers"].as_array();
-    let waits = finalizers.is_some_and(|all| all.iter().any(|one| one == FOREGROUND_FINALIZER));
+    let waits = finalizers.is_some_and(|all| {
+        all.iter()
+            .any(|finalizer| finalizer == FOREGROUND_FINALIZER)
+    });
     waits && !object["metadata"]["deletionTimestamp"].is_null()
 }
 

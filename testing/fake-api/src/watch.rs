@@ -18,7 +18,7 @@ struct WatchStream {
     api: FakeApi,
     server: usize,
     request: ApiRequest,
-    /// Next index of the history.
+    /// The index of the next change in the store's history.
     next: usize,
     since: u64,
     event_count: u32,
@@ -36,27 +36,27 @@ enum WatchStep {
     WaitForChange,
 }
 
-pub(crate) fn start(api: &FakeApi, server: usize, asked: &ApiRequest) -> ResponseBody {
-    let since = asked
+pub(crate) fn start(api: &FakeApi, server: usize, request: &ApiRequest) -> ResponseBody {
+    let since = request
         .query("resourceVersion")
         .and_then(|version| version.parse().ok());
-    let timeout = asked
+    let timeout = request
         .query("timeoutSeconds")
         .map_or(1800, |seconds| seconds.parse().unwrap());
-    let watching = WatchStream {
+    let watch = WatchStream {
         deadline: Instant::now() + Duration::from_secs(timeout),
         api: api.clone(),
         server,
-        request: asked.clone(),
+        request: request.clone(),
         next: 0,
         since: since.unwrap_or(0),
         event_count: 0,
         cancellation: api.0.servers.lock().unwrap()[server].watches.clone(),
         finished: false,
     };
-    let lines = stream::unfold(watching, |mut watching| async move {
-        let line = watching.next_line().await?;
-        Some((Ok(Frame::data(line)), watching))
+    let lines = stream::unfold(watch, |mut watch| async move {
+        let line = watch.next_line().await?;
+        Some((Ok(Frame::data(line)), watch))
     });
     StreamBody::new(lines).boxed_unsync()
 }
@@ -76,7 +76,7 @@ impl WatchStream {
             }
             let api = self.api.clone();
             let mut changed = std::pin::pin!(api.0.changed.notified());
-            // What changes from here on is not missed.
+            // Register before reading the history, so that no change is missed.
             changed.as_mut().enable();
             let wait = match self.next() {
                 WatchStep::Emit(line) => return Some(line),
@@ -84,7 +84,7 @@ impl WatchStream {
                 WatchStep::WaitUntil(at) => Some(at),
                 WatchStep::WaitForChange => None,
             };
-            let late = async {
+            let lag_elapsed = async {
                 match wait {
                     Some(at) => tokio::time::sleep_until(at).await,
                     None => std::future::pending().await,
@@ -102,7 +102,7 @@ impl WatchStream {
                     return gone.then(|| self.expire());
                 }
                 () = tokio::time::sleep_until(self.deadline) => return None,
-                () = late => {}
+                () = lag_elapsed => {}
                 () = changed, if wait.is_none() => {}
             }
         }
@@ -111,10 +111,10 @@ impl WatchStream {
     /// Whether the start version has been compacted. A lagging server still accepts the version
     /// that it just listed.
     fn is_too_old(&self) -> bool {
-        let behind = self.api.0.servers.lock().unwrap()[self.server].lag.delay;
-        let old =
-            |store: &mut Store| self.since < store.compacted.min(visible_version(store, behind));
-        self.event_count == 0 && self.api.with_store(old)
+        let lag = self.api.0.servers.lock().unwrap()[self.server].lag.delay;
+        let is_compacted =
+            |store: &mut Store| self.since < store.compacted.min(visible_version(store, lag));
+        self.event_count == 0 && self.api.with_store(is_compacted)
     }
 
     fn previously_matched(&self, change: &Change) -> bool {
@@ -124,8 +124,8 @@ impl WatchStream {
     /// Builds the event for a watch with a selector. An object that stops matching is reported as
     /// deleted, with its previous state (apiserver, `cacher/cache_watcher.go`).
     fn watch_event(&self, change: &Change) -> Value {
-        let is = self.request.matches_selectors(&change.object);
-        let (kind, object) = match (self.previously_matched(change), is) {
+        let matches_now = self.request.matches_selectors(&change.object);
+        let (kind, object) = match (self.previously_matched(change), matches_now) {
             (true, false) => ("DELETED", &change.previous),
             (false, true) if change.kind == "MODIFIED" => ("ADDED", &change.object),
             (true | false, true | false) => (change.kind, &change.object),
@@ -148,13 +148,13 @@ impl WatchStream {
         let api = self.api.clone();
         api.with_store(|store| {
             let rest = store.history.iter().enumerate().skip(self.next);
-            let mut ours = rest.filter(|(_, change)| {
+            let mut matching = rest.filter(|(_, change)| {
                 change.version > self.since
                     && self.request.key.matches(&change.key)
                     && (self.request.matches_selectors(&change.object)
                         || self.previously_matched(change))
             });
-            let Some((index, change)) = ours.next() else {
+            let Some((index, change)) = matching.next() else {
                 self.next = store.history.len();
                 return WatchStep::WaitForChange;
             };

@@ -11,9 +11,9 @@ use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
 
 const WAIT_TIMEOUT: Duration = Duration::from_mins(2);
-/// Sentences settle.
+/// Time for status messages to stabilize.
 const SETTLE_TIME: Duration = Duration::from_secs(12);
-/// Longer than any timer that would write by mistake.
+/// Longer than any timer that could cause a spurious write.
 const IDLE_PERIOD: Duration = Duration::from_secs(130);
 const ADOPT_ANNOTATION: &str = "mysql.katazuke.dev/adopt";
 
@@ -28,20 +28,20 @@ fn record(env: &TestEnv) -> Value {
 }
 
 fn acknowledged_writes(env: &TestEnv) -> u128 {
-    env.with_model("shop", |stage| stage.acknowledged())
+    env.with_model("shop", |model| model.acknowledged())
 }
 
-/// Somebody writes another status over the present one.
+/// Overwrites the cluster's status, as a restore from an older copy does.
 fn overwrite_status(env: &TestEnv, status: &Value) {
-    let mut ground = env.simulation.lock().unwrap();
-    ground.status_restored.insert("shop".to_owned());
-    drop(ground);
+    let mut simulation = env.simulation.lock().unwrap();
+    simulation.status_restored.insert("shop".to_owned());
+    drop(simulation);
     env.api.change("mysqlclusters", "shop", |shop| {
         shop["status"] = status.clone();
     });
 }
 
-/// The command in the sentence, as a person copies it.
+/// The annotation value from the adopt command in `status.why`.
 fn offered_adoption(env: &TestEnv) -> Option<String> {
     let why = env.status("shop")["why"].as_str()?.to_owned();
     let (_, rest) = why.split_once(&format!("{ADOPT_ANNOTATION}='"))?;
@@ -53,20 +53,22 @@ fn is_status_behind(env: &TestEnv) -> bool {
     env.status("shop")["situation"] == "StatusBehind"
 }
 
-/// Three instances that have been handed over once: the status of before, which
-/// names another primary, and the scene as it is now.
+/// Starts three instances and switches over once. Also returns the status from before the
+/// switchover, which names the former primary.
 async fn cluster_after_switchover(seed: u64) -> (TestEnv, OperatorProcess, Value) {
     let env = TestEnv::new(seed, &[("shop", 3)]);
     let process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 3}));
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
     env.advance(SETTLE_TIME).await;
     let before = env.status("shop");
     let first = env.primary("shop").unwrap();
     let next = Ordinal((first.0 + 1) % 3);
     annotate(&env, SWITCHOVER, &format!("monday to={next}"));
-    env.wait_until("it is handed over", WAIT_TIMEOUT, |env| {
+    env.wait_until("the switchover completes", WAIT_TIMEOUT, |env| {
         env.primary("shop") == Some(next) && env.is_healthy("shop")
     })
     .await;
@@ -74,10 +76,10 @@ async fn cluster_after_switchover(seed: u64) -> (TestEnv, OperatorProcess, Value
     (env, process, before)
 }
 
-/// While status.ha is older than what the agents know nothing becomes of it, and
-/// clients are served.
+/// Asserts that the operator changes neither the outdated HA record nor any Pod, and that client
+/// writes continue.
 async fn assert_no_action(env: &TestEnv) {
-    env.wait_until("the report", WAIT_TIMEOUT, |env| {
+    env.wait_until("status.why offers the adopt command", WAIT_TIMEOUT, |env| {
         is_status_behind(env) && offered_adoption(env).is_some()
     })
     .await;
@@ -89,37 +91,50 @@ async fn assert_no_action(env: &TestEnv) {
     assert_eq!(env.api.all("pods"), pods);
     assert!(
         acknowledged_writes(env) > writes,
-        "clients are served meanwhile"
+        "client writes must continue"
     );
 }
 
-/// The record that was lost goes on, far ahead of it.
+/// Runs the adopt command. The new HA record must have the topology of `lost` and a much higher
+/// version.
 async fn adopt_and_verify(env: &TestEnv, lost: &Value) {
     let value = offered_adoption(env).unwrap();
     annotate(env, ADOPT_ANNOTATION, &value);
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
-    let now = record(env);
-    for same in ["epoch", "primary", "k", "ackers", "watermark"] {
-        assert_eq!(now[same], lost[same], "{same}");
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
+    let adopted = record(env);
+    for field in ["epoch", "primary", "k", "ackers", "watermark"] {
+        assert_eq!(adopted[field], lost[field], "{field}");
     }
-    assert!(now["version"].as_u64() > lost["version"].as_u64().map(|version| version + 1000));
-    assert_eq!(now["adopted"], Value::Null, "it counts in proofs again");
+    assert!(adopted["version"].as_u64() > lost["version"].as_u64().map(|version| version + 1000));
+    assert_eq!(
+        adopted["adopted"],
+        Value::Null,
+        "the HA record must be usable for failover proofs again"
+    );
     let events = env.api.all("events");
-    let reasons = events
+    let cluster_events = events
         .iter()
         .filter(|event| event["regarding"]["name"] == "shop");
-    let told = |reason: &str| {
-        reasons
+    let event_count = |reason: &str| {
+        cluster_events
             .clone()
             .filter(|event| event["reason"] == reason)
             .count()
     };
     assert_eq!(
-        (told("ClusterBootstrapped"), told("ConsentHandled")),
+        (
+            event_count("ClusterBootstrapped"),
+            event_count("ConsentHandled")
+        ),
         (1, 1)
     );
-    assert_eq!(now["handledConsents"], json!([format!("adopt {value}")]));
+    assert_eq!(
+        adopted["handledConsents"],
+        json!([format!("adopt {value}")])
+    );
     env.with_model("shop", sim::SimulatedCluster::stop_writing);
     env.advance(SETTLE_TIME).await;
     let writes = env.api.writes_and_events();
@@ -129,7 +144,7 @@ async fn adopt_and_verify(env: &TestEnv, lost: &Value) {
     assert_eq!(
         record(env)["primary"],
         lost["primary"],
-        "no request is repeated"
+        "the switchover request must not run again"
     );
     env.with_model("shop", sim::SimulatedCluster::check_final_state);
     assert_eq!(env.violation(), None);
@@ -153,7 +168,7 @@ async fn offered_command_recovers_deleted_status() {
         let lost = record(&env);
         overwrite_status(&env, &Value::Null);
         assert_no_action(&env).await;
-        // Nothing of it is remembered: another leader goes on in the same way.
+        // The behavior does not depend on in-memory state, so a new leader also takes no action.
         drop(process);
         let _process = OperatorProcess::start(&env, "operator-b", 0);
         assert_no_action(&env).await;
@@ -167,45 +182,51 @@ async fn no_adoption_or_failover_while_agent_is_unreachable() {
     let lost = record(&env);
     let primary = env.primary("shop").unwrap();
     let other = format!("shop-{}", (primary.0 + 1) % 3);
-    let mute = |mute: bool| {
-        let mut ground = env.simulation.lock().unwrap();
-        if mute {
-            ground.unresponsive.insert(other.clone())
+    let set_unresponsive = |unresponsive: bool| {
+        let mut simulation = env.simulation.lock().unwrap();
+        if unresponsive {
+            simulation.unresponsive.insert(other.clone())
         } else {
-            ground.unresponsive.remove(&other)
+            simulation.unresponsive.remove(&other)
         };
     };
-    mute(true);
+    set_unresponsive(true);
     overwrite_status(&env, &before);
-    let says_who = |env: &TestEnv| {
+    let names_unreachable_instance = |env: &TestEnv| {
         let why = env.status("shop")["why"]
             .as_str()
             .unwrap_or_default()
             .to_owned();
         is_status_behind(env) && why.contains(&format!("{other} is unreachable ("))
     };
-    // A stream that stands goes on: the agent is dialled anew when its process is.
+    // Open connections ignore `unresponsive`, so restart the agent to force a reconnect.
     let ordinal = Ordinal((primary.0 + 1) % 3);
-    env.with_model("shop", |stage| stage.lose_power(ordinal, 3_000));
-    env.wait_until("it says who is missing", WAIT_TIMEOUT, says_who)
-        .await;
+    env.with_model("shop", |model| model.lose_power(ordinal, 3_000));
+    env.wait_until(
+        "status.why names the unreachable instance",
+        WAIT_TIMEOUT,
+        names_unreachable_instance,
+    )
+    .await;
     assert_eq!(offered_adoption(&env), None);
-    env.with_model("shop", |stage| stage.kill_mysqld(primary));
+    env.with_model("shop", |model| model.kill_mysqld(primary));
     env.advance(SETTLE_TIME).await;
     assert_eq!(record(&env), before["ha"]);
-    mute(false);
-    env.wait_until("it is offered", WAIT_TIMEOUT, |env| {
+    set_unresponsive(false);
+    env.wait_until("status.why offers the adopt command", WAIT_TIMEOUT, |env| {
         offered_adoption(env).is_some()
     })
     .await;
     let value = offered_adoption(&env).unwrap();
     annotate(&env, ADOPT_ANNOTATION, &value);
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
     assert_eq!(
         record(&env)["primary"]["uuid"],
         lost["primary"]["uuid"],
-        "it resumed"
+        "the same server must resume as the primary"
     );
     assert_eq!(env.violation(), None);
 }

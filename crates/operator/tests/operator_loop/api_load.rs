@@ -20,7 +20,7 @@ async fn requests_once_settled(env: &TestEnv, operator: &OperatorProcess) -> Vec
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_that_waits_for_the_scheduler_makes_no_requests() {
+async fn unscheduled_cluster_causes_no_api_requests() {
     let env = TestEnv::new(72, &[("shop", 1)]);
     let unresponsive = "shop-0".to_owned();
     env.simulation
@@ -53,7 +53,7 @@ async fn a_cluster_that_waits_for_the_scheduler_makes_no_requests() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_rejected_pod_is_retried_once_a_minute() {
+async fn rejected_pod_is_retried_once_a_minute() {
     let env = TestEnv::new(73, &[("shop", 1)]);
     env.api.set_faults(Some(Box::new(|call| {
         let is_instance = call.body["metadata"]["name"] == "shop-0";

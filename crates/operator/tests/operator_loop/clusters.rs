@@ -26,8 +26,10 @@ pub(crate) async fn start_healthy_cluster(
         &format!("uid-of-{name}"),
         &json!({"replicas": replicas}),
     );
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy(name))
-        .await;
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy(name)
+    })
+    .await;
     process
 }
 
@@ -47,9 +49,9 @@ pub(crate) async fn assert_idle(env: &TestEnv) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn connects_to_agent_over_tls() {
-    let world = TlsTestEnv::start(1);
-    world.create_cluster("shop");
-    world.wait_until_healthy("shop").await;
+    let env = TlsTestEnv::start(1);
+    env.create_cluster("shop");
+    env.wait_until_healthy("shop").await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -81,8 +83,8 @@ async fn creates_three_instances_and_stays_idle_under_load() {
         env.api.writes_and_events()[before.len()..],
         [] as [String; 0]
     );
-    let more = env.with_model("shop", |stage| stage.acknowledged()) - commits;
-    assert!(more > 100, "clients wrote: {more}");
+    let new_commits = env.with_model("shop", |model| model.acknowledged()) - commits;
+    assert!(new_commits > 100, "acknowledged writes: {new_commits}");
     assert_eq!(env.violation(), None);
 }
 
@@ -104,17 +106,17 @@ async fn new_leader_repeats_no_writes_or_events() {
 #[tokio::test(start_paused = true)]
 async fn never_overwrites_concurrently_modified_record() {
     let env = TestEnv::new(3, &[("shop", 1)]);
-    let mut refused = 0;
-    // The first three writes of the record meet a resource that has changed.
+    let mut rejected = 0;
+    // The first three writes of the HA record fail with a conflict.
     env.api.set_faults(Some(Box::new(move |call| {
         let record = call.plural == "mysqlclusters" && !call.body["status"]["ha"].is_null();
-        if record && call.is_write() && refused < 3 {
+        if record && call.is_write() && rejected < 3 {
             assert!(
                 call.body["metadata"]["resourceVersion"].is_string(),
                 "{}",
                 call.body
             );
-            refused += 1;
+            rejected += 1;
             return Some(Fault::Reject(409));
         }
         None
@@ -130,10 +132,10 @@ async fn never_overwrites_concurrently_modified_record() {
             .collect()
     });
     versions.dedup();
-    let wanted: Vec<u64> = (1..=versions.len() as u64).collect();
+    let expected: Vec<u64> = (1..=versions.len() as u64).collect();
     assert_eq!(
-        versions, wanted,
-        "every accepted write raised the version by one"
+        versions, expected,
+        "each accepted write must increment the HA record version by one"
     );
 }
 
@@ -157,8 +159,13 @@ async fn corrupt_record_is_reported_and_does_not_block_other_clusters() {
     env.api.change("mysqlclusters", "bad", |bad| {
         bad["status"]["ha"]["watermark"] = json!("torn");
     });
-    let said = |env: &TestEnv| env.status("bad")["situation"] == "RecordUnreadable";
-    env.wait_until("that is said", WAIT_TIMEOUT, said).await;
+    let is_reported = |env: &TestEnv| env.status("bad")["situation"] == "RecordUnreadable";
+    env.wait_until(
+        "the situation is RecordUnreadable",
+        WAIT_TIMEOUT,
+        is_reported,
+    )
+    .await;
     let status = env.status("bad");
     let why = status["why"].as_str().unwrap();
     assert!(
@@ -167,11 +174,14 @@ async fn corrupt_record_is_reported_and_does_not_block_other_clusters() {
         ) && why.contains("failed to parse status.ha.watermark: "),
         "{why}"
     );
-    assert_eq!(status["ha"]["watermark"], "torn", "what is there stays");
+    assert_eq!(
+        status["ha"]["watermark"], "torn",
+        "the corrupt HA record must not be overwritten"
+    );
     let conditions = status["conditions"].as_array().unwrap();
     let ready = conditions
         .iter()
-        .find(|one| one["type"] == "Ready")
+        .find(|condition| condition["type"] == "Ready")
         .unwrap();
     assert_eq!(
         (&ready["status"], &ready["reason"]),
@@ -180,19 +190,19 @@ async fn corrupt_record_is_reported_and_does_not_block_other_clusters() {
     env.advance(SETTLE_TIME).await;
     let before = env.api.writes().len();
     env.create_cluster("good", "uid-of-good", &json!({"replicas": 1}));
-    env.wait_until("the other is Healthy", WAIT_TIMEOUT, |env| {
+    env.wait_until("cluster good is Healthy", WAIT_TIMEOUT, |env| {
         env.is_healthy("good")
     })
     .await;
-    let touched: Vec<String> = env.api.writes()[before..]
+    let corrupt_cluster_writes: Vec<String> = env.api.writes()[before..]
         .iter()
         .filter(|write| write.contains("bad"))
         .cloned()
         .collect();
     assert_eq!(
-        touched,
+        corrupt_cluster_writes,
         [] as [String; 0],
-        "nothing is done on a record that cannot be read"
+        "the operator must not act on an unreadable HA record"
     );
     assert!(process.metrics.encode().contains(r#"reason="ReadRecord""#));
 }
@@ -207,19 +217,19 @@ async fn unresponsive_agent_does_not_block_other_clusters() {
         .insert("bad-0".to_owned());
     let process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("bad", "uid-of-bad", &json!({"replicas": 1}));
-    env.wait_until("it has a Pod", WAIT_TIMEOUT, |env| {
+    env.wait_until("Pod bad-0 exists", WAIT_TIMEOUT, |env| {
         env.api.get("pods", NAMESPACE, "bad-0").is_some()
     })
     .await;
     env.create_cluster("good", "uid-of-good", &json!({"replicas": 1}));
-    env.wait_until("the other is Healthy", Duration::from_secs(30), |env| {
+    env.wait_until("cluster good is Healthy", Duration::from_secs(30), |env| {
         env.is_healthy("good")
     })
     .await;
     assert!(!env.is_healthy("bad"));
     env.simulation.lock().unwrap().unresponsive.clear();
     env.wait_until(
-        "it is Healthy once its agent answers",
+        "cluster bad is Healthy once its agent responds",
         WAIT_TIMEOUT,
         |env| env.is_healthy("bad"),
     )
@@ -239,8 +249,8 @@ async fn invalid_spec_is_reported_and_cluster_stays_healthy() {
     let _process = start_healthy_cluster(&env, "shop", 1).await;
     set_invalid_spec(&env);
     let reconciled = |env: &TestEnv| env.condition("shop", "Reconciled");
-    let refused = |env: &TestEnv| reconciled(env)["reason"] == "SpecRefused";
-    env.wait_until("the spec is refused", WAIT_TIMEOUT, refused)
+    let rejected = |env: &TestEnv| reconciled(env)["reason"] == "SpecRefused";
+    env.wait_until("the spec is refused", WAIT_TIMEOUT, rejected)
         .await;
     let message = reconciled(&env)["message"].clone();
     assert!(
@@ -258,14 +268,14 @@ async fn recreates_pod_on_same_pvc_despite_invalid_spec() {
         let object = env.api.get(plural, NAMESPACE, name).unwrap_or_default();
         object["metadata"]["uid"].clone()
     };
-    let claim = uid("persistentvolumeclaims", "data-shop-0-0");
+    let pvc = uid("persistentvolumeclaims", "data-shop-0-0");
     let pod = uid("pods", "shop-0");
     set_invalid_spec(&env);
     env.api.delete("pods", "shop-0");
     let is_new = |_: &TestEnv| ![pod.clone(), Value::Null].contains(&uid("pods", "shop-0"));
-    env.wait_until("the Pod is there again", WAIT_TIMEOUT, is_new)
+    env.wait_until("the Pod is recreated", WAIT_TIMEOUT, is_new)
         .await;
-    assert_eq!(uid("persistentvolumeclaims", "data-shop-0-0"), claim);
+    assert_eq!(uid("persistentvolumeclaims", "data-shop-0-0"), pvc);
 }
 
 #[tokio::test(start_paused = true)]
@@ -279,10 +289,14 @@ async fn deleted_cluster_leaves_no_metrics_or_pods() {
         "{text}"
     );
     env.api.delete("mysqlclusters", "shop");
-    let forgotten = |_: &TestEnv| !process.metrics.encode().contains(r#"cluster="shop""#);
-    env.wait_until("the metrics are gone", WAIT_TIMEOUT, forgotten)
-        .await;
-    env.wait_until("the Pod is gone", WAIT_TIMEOUT, |env| {
+    let metrics_removed = |_: &TestEnv| !process.metrics.encode().contains(r#"cluster="shop""#);
+    env.wait_until(
+        "the cluster's metrics are removed",
+        WAIT_TIMEOUT,
+        metrics_removed,
+    )
+    .await;
+    env.wait_until("the Pod is deleted", WAIT_TIMEOUT, |env| {
         env.api.all("pods").is_empty()
     })
     .await;
@@ -295,29 +309,37 @@ async fn retained_pvc_is_annotated_until_reused() {
     let env = TestEnv::new(9, &[("shop", 1)]);
     let _process = start_healthy_cluster(&env, "shop", 1).await;
     env.api.delete("mysqlclusters", "shop");
-    let marks = |env: &TestEnv| {
-        let claims = env.api.all("persistentvolumeclaims");
-        let annotations = claims[0]["metadata"]["annotations"].clone();
-        let of = |key: &str| annotations[key].as_str().map(str::to_owned);
+    let retention_annotations = |env: &TestEnv| {
+        let pvcs = env.api.all("persistentvolumeclaims");
+        let annotations = pvcs[0]["metadata"]["annotations"].clone();
+        let annotation = |key: &str| annotations[key].as_str().map(str::to_owned);
         (
-            of(manifests::labels::RETAINED_SINCE).is_some(),
-            of(manifests::labels::RETAINED_GTIDS),
+            annotation(manifests::labels::RETAINED_SINCE).is_some(),
+            annotation(manifests::labels::RETAINED_GTIDS),
         )
     };
-    let marked = |env: &TestEnv| marks(env).0;
-    env.wait_until("the claim is marked", WAIT_TIMEOUT, marked)
-        .await;
-    let (_, gtids) = marks(&env);
+    let is_annotated = |env: &TestEnv| retention_annotations(env).0;
+    env.wait_until(
+        "the PVC is annotated as retained",
+        WAIT_TIMEOUT,
+        is_annotated,
+    )
+    .await;
+    let (_, gtids) = retention_annotations(&env);
     assert!(gtids.is_some_and(|gtids| gtids.contains(':')));
-    let adopts = json!({"replicas": 1, "adopt": {"clusterUid": "uid-of-shop"}});
-    env.create_cluster("shop", "uid-of-the-second", &adopts);
-    env.wait_until("the heir is Healthy", WAIT_TIMEOUT, |env| {
+    let spec = json!({"replicas": 1, "adopt": {"clusterUid": "uid-of-shop"}});
+    env.create_cluster("shop", "uid-of-the-second", &spec);
+    env.wait_until("the adopting cluster is Healthy", WAIT_TIMEOUT, |env| {
         env.is_healthy("shop")
     })
     .await;
-    let unmarked = |env: &TestEnv| marks(env) == (false, None);
-    env.wait_until("the marks are gone", WAIT_TIMEOUT, unmarked)
-        .await;
+    let is_not_annotated = |env: &TestEnv| retention_annotations(env) == (false, None);
+    env.wait_until(
+        "the retention annotations are removed",
+        WAIT_TIMEOUT,
+        is_not_annotated,
+    )
+    .await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -327,16 +349,18 @@ async fn missing_pull_secret_is_reported_without_blocking() {
     let pull = json!({"imagePullSecrets": [{"name": "registry"}]});
     let spec = json!({"replicas": 1, "podTemplate": pull});
     env.create_cluster("shop", "uid-of-shop", &spec);
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
+    let condition = |env: &TestEnv| env.condition("shop", "ReferencesResolved");
+    let is_reported = |env: &TestEnv| condition(env)["reason"] == "SecretMissing";
+    env.wait_until("reason SecretMissing", WAIT_TIMEOUT, is_reported)
         .await;
-    let said = |env: &TestEnv| env.condition("shop", "ReferencesResolved");
-    let named = |env: &TestEnv| said(env)["reason"] == "SecretMissing";
-    env.wait_until("the Secret is named", WAIT_TIMEOUT, named)
-        .await;
-    let message = said(&env)["message"].as_str().unwrap().to_owned();
-    let wanted = "Secret registry, referenced by spec.podTemplate.imagePullSecrets, does not exist in \
+    let message = condition(&env)["message"].as_str().unwrap().to_owned();
+    let expected = "Secret registry, referenced by spec.podTemplate.imagePullSecrets, does not exist in \
          namespace db";
-    assert!(message.contains(wanted), "{message}");
+    assert!(message.contains(expected), "{message}");
 }
 
 /// Returns the messages of all events with this reason.
@@ -354,8 +378,8 @@ pub(crate) fn cluster_event_messages(env: &TestEnv, reason: &str) -> Vec<String>
 
 fn matching_event_messages(env: &TestEnv, is_wanted: impl Fn(&Value) -> bool) -> Vec<String> {
     let events = env.api.all("events");
-    let wanted = events.iter().filter(|event| is_wanted(event));
-    wanted
+    let matching = events.iter().filter(|event| is_wanted(event));
+    matching
         .map(|event| event["note"].as_str().unwrap_or_default().to_owned())
         .collect()
 }
@@ -364,49 +388,56 @@ fn matching_event_messages(env: &TestEnv, is_wanted: impl Fn(&Value) -> bool) ->
 async fn reclaims_role_label_and_emits_event() {
     let env = TestEnv::new(10, &[("shop", 1)]);
     let _process = start_healthy_cluster(&env, "shop", 1).await;
-    let wanted = json!({"metadata": {"labels": {manifests::labels::ROLE: "replica"}}});
-    env.apply_as("argocd", "pods", "shop-0", &wanted);
+    let patch = json!({"metadata": {"labels": {manifests::labels::ROLE: "replica"}}});
+    env.apply_as("argocd", "pods", "shop-0", &patch);
     let role = |env: &TestEnv| {
         let pod = env.api.get("pods", NAMESPACE, "shop-0").unwrap_or_default();
         pod["metadata"]["labels"][manifests::labels::ROLE].clone()
     };
-    env.wait_until("it is back", WAIT_TIMEOUT, |env| role(env) == "primary")
-        .await;
-    let heard = |env: &TestEnv| {
+    env.wait_until("the role label is restored", WAIT_TIMEOUT, |env| {
+        role(env) == "primary"
+    })
+    .await;
+    let has_event = |env: &TestEnv| {
         event_messages(env, "FieldTaken")
             .iter()
             .any(|note| note.contains("argocd"))
     };
-    env.wait_until("the report", WAIT_TIMEOUT, heard).await;
+    env.wait_until("a FieldTaken Event", WAIT_TIMEOUT, has_event)
+        .await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn resolves_and_reports_conflicts_per_field() {
     let env = TestEnv::new(11, &[("shop", 1)]);
     let _process = start_healthy_cluster(&env, "shop", 1).await;
-    let wanted = json!({"spec": {
+    let patch = json!({"spec": {
         "type": "LoadBalancer", "selector": {manifests::labels::CLUSTER: "another"},
     }});
-    env.apply_as("argocd", "services", "shop-primary", &wanted);
+    env.apply_as("argocd", "services", "shop-primary", &patch);
     let spec = |env: &TestEnv| {
         let service = env.api.get("services", NAMESPACE, "shop-primary");
         service.unwrap_or_default()["spec"].clone()
     };
-    let back = |env: &TestEnv| spec(env)["selector"][manifests::labels::CLUSTER] == "shop";
-    env.wait_until("the selector is back", WAIT_TIMEOUT, back)
-        .await;
+    let is_restored = |env: &TestEnv| spec(env)["selector"][manifests::labels::CLUSTER] == "shop";
+    env.wait_until(
+        "the Service selector is restored",
+        WAIT_TIMEOUT,
+        is_restored,
+    )
+    .await;
     assert_eq!(spec(&env)["type"], "LoadBalancer");
     for (reason, field) in [
         ("FieldTaken", ".spec.selector"),
         ("FieldConflict", ".spec.type"),
     ] {
-        let heard = |env: &TestEnv| {
+        let has_event = |env: &TestEnv| {
             event_messages(env, reason)
                 .iter()
                 .any(|note| note.contains(field))
         };
-        env.wait_until(reason, WAIT_TIMEOUT, heard).await;
+        env.wait_until(reason, WAIT_TIMEOUT, has_event).await;
     }
-    // No fight.
+    // The conflict must not cause an update loop.
     assert_idle(&env).await;
 }

@@ -11,7 +11,7 @@ use crate::fake::test_env::TestEnv;
 
 const OPENAPI_PATH: &str = "apis/mysql.katazuke.dev/v1alpha1";
 
-/// Somebody applies a definition whose record lacks a field.
+/// Installs the CRD schema, optionally without one field of `status.ha`.
 fn install_schema(env: &TestEnv, without: Option<&str>) {
     let crd = serde_json::to_value(api::crd()).unwrap();
     let mut schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone();
@@ -27,26 +27,31 @@ fn install_schema(env: &TestEnv, without: Option<&str>) {
     env.api.put("v3", fake_api::schema::PLURAL, document);
 }
 
-/// A switchover, which is recorded first, does not begin; `why` says so, and the record is
-/// not written without a pause.
+/// Requests a switchover, which must be written to the HA record before it starts. Asserts that
+/// `status.why` and an Event report the failed write, and that retries back off.
 async fn assert_switchover_blocked(env: &TestEnv, words: &[&str]) {
     env.api.change("mysqlclusters", "shop", |shop| {
         shop["metadata"]["annotations"]["mysql.katazuke.dev/switchover"] = json!("r-1");
     });
-    let said = |env: &TestEnv| {
+    let is_reported = |env: &TestEnv| {
         let why = env.status("shop")["why"].to_string();
         words.iter().all(|word| why.contains(word))
     };
-    env.wait_until("why says it", WAIT_TIMEOUT, said).await;
+    env.wait_until(
+        "status.why reports the failed write",
+        WAIT_TIMEOUT,
+        is_reported,
+    )
+    .await;
     let before = env.api.writes().len();
     env.advance(Duration::from_mins(1)).await;
     let writes = env.api.writes().split_off(before);
     let records = writes.iter().filter(|write| write.ends_with(" ha")).count();
     assert!((10..=40).contains(&records), "{records}: {writes:#?}");
-    assert!(said(env));
+    assert!(is_reported(env));
     let events = event_messages(env, "ActionFailed");
-    let is_whole = |event: &String| words.iter().all(|word| event.contains(word));
-    assert!(events.iter().any(is_whole), "{events:#?}");
+    let has_all_words = |event: &String| words.iter().all(|word| event.contains(word));
+    assert!(events.iter().any(has_all_words), "{events:#?}");
 }
 
 async fn wait_for_switchover(env: &TestEnv) {
@@ -69,8 +74,8 @@ async fn outdated_crd_blocks_record_write_and_is_reported() {
     )
     .await;
     assert_eq!(env.status("shop")["ha"], record);
-    let counted = r#"errors_total{step="act",reason="WriteRecord"}"#;
-    assert!(process.metrics.encode().contains(counted));
+    let series = r#"errors_total{step="act",reason="WriteRecord"}"#;
+    assert!(process.metrics.encode().contains(series));
 
     install_schema(&env, None);
     wait_for_switchover(&env).await;
@@ -104,10 +109,15 @@ async fn outdated_crd_blocks_leader_election() {
     env.advance(WAIT_TIMEOUT).await;
     assert_eq!(env.api.all("leases"), Vec::<serde_json::Value>::new());
     assert_eq!(env.api.writes_and_events(), [] as [String; 0]);
-    let counted = r#"errors_total{step="lead",reason="DefinitionOlder"}"#;
-    assert!(process.metrics.encode().contains(counted));
+    let series = r#"errors_total{step="lead",reason="DefinitionOlder"}"#;
+    assert!(process.metrics.encode().contains(series));
 
     install_schema(&env, None);
     let is_healthy = |env: &TestEnv| env.is_healthy("shop");
-    env.wait_until("it leads", WAIT_TIMEOUT, is_healthy).await;
+    env.wait_until(
+        "the operator is elected and the cluster is Healthy",
+        WAIT_TIMEOUT,
+        is_healthy,
+    )
+    .await;
 }

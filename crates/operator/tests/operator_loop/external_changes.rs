@@ -10,7 +10,7 @@ use crate::clusters::{
 };
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 
-/// What is routed is right again within this time.
+/// The deadline for reverting a change that affects routing.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn get(env: &TestEnv, plural: &str, name: &str) -> Value {
@@ -44,7 +44,7 @@ async fn restores_removed_labels_without_failover() {
     ] {
         let before = labels(&env, plural, name);
         for key in before.as_object().unwrap().keys() {
-            // Not so often that it looks like a fight.
+            // Space out the changes so that the operator does not detect an update loop.
             env.advance(SETTLE_TIME).await;
             env.api.change(plural, name, |object| {
                 object["metadata"]["labels"]
@@ -53,16 +53,17 @@ async fn restores_removed_labels_without_failover() {
                     .remove(key);
             });
             let what = format!("{key} of {plural}/{name}");
-            let back = |env: &TestEnv| labels(env, plural, name)[key] == before[key];
-            let is_ours = manifests::field_manager::IDENTITY_LABELS.contains(&key.as_str());
-            let longest = if is_ours {
+            let is_restored = |env: &TestEnv| labels(env, plural, name)[key] == before[key];
+            let is_identity_label =
+                manifests::field_manager::IDENTITY_LABELS.contains(&key.as_str());
+            let timeout = if is_identity_label {
                 REPAIR_TIMEOUT
             } else {
                 WAIT_TIMEOUT
             };
-            // Of a Pod, and of a Secret that is made once, only what is found by.
-            if is_ours || !(plural == "pods" || name == "shop-ca") {
-                env.wait_until(&what, longest, back).await;
+            // On Pods and the create-only CA Secret, the operator restores only identity labels.
+            if is_identity_label || !(plural == "pods" || name == "shop-ca") {
+                env.wait_until(&what, timeout, is_restored).await;
             }
         }
     }
@@ -81,13 +82,16 @@ async fn restores_changed_cluster_label() {
     let env = TestEnv::new(21, &[("shop", 1), ("other", 1)]);
     let _process = start_healthy_cluster(&env, "shop", 1).await;
     env.create_cluster("other", "uid-of-other", &json!({"replicas": 1}));
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("other"))
-        .await;
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("other")
+    })
+    .await;
     env.api.change("pods", "shop-0", |pod| {
         pod["metadata"]["labels"][manifests::labels::CLUSTER] = json!("other");
     });
-    let back = |env: &TestEnv| labels(env, "pods", "shop-0")[manifests::labels::CLUSTER] == "shop";
-    env.wait_until("it is ours again", REPAIR_TIMEOUT, back)
+    let is_restored =
+        |env: &TestEnv| labels(env, "pods", "shop-0")[manifests::labels::CLUSTER] == "shop";
+    env.wait_until("the cluster label is restored", REPAIR_TIMEOUT, is_restored)
         .await;
     assert_idle(&env).await;
     assert!(env.is_healthy("shop") && env.is_healthy("other"));
@@ -97,7 +101,7 @@ async fn restores_changed_cluster_label() {
 async fn deletes_only_owned_obsolete_objects() {
     let env = TestEnv::new(22, &[("shop", 1)]);
     let _process = start_healthy_cluster(&env, "shop", 1).await;
-    let made = |name: &str, owner: &str| {
+    let owned_object = |name: &str, owner: &str| {
         json!({
             "apiVersion": "v1",
             "metadata": {
@@ -110,17 +114,17 @@ async fn deletes_only_owned_obsolete_objects() {
             },
         })
     };
-    // What would own it must exist, or the garbage collector takes it.
+    // The owner must exist, or the garbage collector deletes its dependents.
     env.create_cluster("other", "uid-of-other", &json!({"paused": true}));
     for plural in ["services", "secrets", "configmaps"] {
         env.api
-            .put("v1", plural, made("shop-former", "uid-of-shop"));
+            .put("v1", plural, owned_object("shop-former", "uid-of-shop"));
         env.api
-            .put("v1", plural, made("shop-theirs", "uid-of-other"));
+            .put("v1", plural, owned_object("shop-theirs", "uid-of-other"));
     }
     for plural in ["services", "secrets", "configmaps"] {
-        let gone = |env: &TestEnv| get(env, plural, "shop-former").is_null();
-        env.wait_until(plural, WAIT_TIMEOUT, gone).await;
+        let is_deleted = |env: &TestEnv| get(env, plural, "shop-former").is_null();
+        env.wait_until(plural, WAIT_TIMEOUT, is_deleted).await;
     }
     env.advance(SETTLE_TIME).await;
     for plural in ["services", "secrets", "configmaps"] {
@@ -136,10 +140,15 @@ async fn restores_removed_field_and_names_spec_field() {
     env.api.change("services", "shop-primary", |service| {
         service["spec"].as_object_mut().unwrap().remove("selector");
     });
-    let back = |env: &TestEnv| get(env, "services", "shop-primary")["spec"]["selector"].is_object();
-    env.wait_until("the selector is back", REPAIR_TIMEOUT, back)
-        .await;
-    let said = |env: &TestEnv| {
+    let is_restored =
+        |env: &TestEnv| get(env, "services", "shop-primary")["spec"]["selector"].is_object();
+    env.wait_until(
+        "the Service selector is restored",
+        REPAIR_TIMEOUT,
+        is_restored,
+    )
+    .await;
+    let is_reported = |env: &TestEnv| {
         has_event(
             env,
             "FieldPutBack",
@@ -150,7 +159,8 @@ async fn restores_removed_field_and_names_spec_field() {
             ],
         )
     };
-    env.wait_until("the report", WAIT_TIMEOUT, said).await;
+    env.wait_until("a FieldPutBack Event", WAIT_TIMEOUT, is_reported)
+        .await;
     assert_idle(&env).await;
 }
 
@@ -173,7 +183,9 @@ async fn accepts_field_mutated_by_admission() {
     ));
     let conditions = env.status("shop")["conditions"].clone();
     let conditions = conditions.as_array().unwrap();
-    let conflict = conditions.iter().find(|one| one["type"] == "FieldConflict");
+    let conflict = conditions
+        .iter()
+        .find(|condition| condition["type"] == "FieldConflict");
     assert_eq!(conflict.unwrap()["status"], "True");
 }
 
@@ -182,43 +194,49 @@ async fn update_loop_is_reported_and_rate_limited() {
     let env = TestEnv::new(25, &[("shop", 1)]);
     let _process = start_healthy_cluster(&env, "shop", 1).await;
     env.advance(SETTLE_TIME).await;
-    let ours = |env: &TestEnv| {
+    let service_writes = |env: &TestEnv| {
         let writes = env.api.writes();
         writes
             .iter()
             .filter(|write| write.contains("services/shop-primary"))
             .count()
     };
-    let before = ours(&env);
-    let evil = json!({"spec": {"selector": {manifests::labels::CLUSTER: "another"}}});
-    // Four a second, for three minutes.
+    let before = service_writes(&env);
+    let conflicting = json!({"spec": {"selector": {manifests::labels::CLUSTER: "another"}}});
+    // Four changes per second for three minutes.
     for _ in 0..720 {
-        env.apply_as("robot", "services", "shop-primary", &evil);
+        env.apply_as("robot", "services", "shop-primary", &conflicting);
         env.advance(Duration::from_millis(250)).await;
     }
-    let written = ours(&env) - before;
-    // Two requests each: the first does not force.
+    let written = service_writes(&env) - before;
+    // Each revert takes two requests: an apply that conflicts, then a forced apply.
     assert!((6..=50).contains(&written), "{written}");
-    let unstable = |env: &TestEnv, is: &str| {
+    let unstable = |env: &TestEnv, status: &str| {
         let conditions = env.status("shop")["conditions"].clone();
         let conditions = conditions.as_array().cloned().unwrap_or_default();
-        conditions.iter().any(|one| {
-            let says = one["message"].as_str().unwrap_or_default();
-            one["type"] == "ReconcileUnstable"
-                && one["status"] == is
-                && (is == "False" || says.contains("services/shop-primary"))
+        conditions.iter().any(|condition| {
+            let message = condition["message"].as_str().unwrap_or_default();
+            condition["type"] == "ReconcileUnstable"
+                && condition["status"] == status
+                && (status == "False" || message.contains("services/shop-primary"))
         })
     };
     assert!(unstable(&env, "True"));
     assert!(has_event(&env, "FieldTaken", &[".spec.selector", "robot"]));
-    let right = |env: &TestEnv| {
+    let is_restored = |env: &TestEnv| {
         let service = get(env, "services", "shop-primary");
         service["spec"]["selector"][manifests::labels::CLUSTER] == "shop"
     };
-    env.wait_until("it is as wanted once that ends", WAIT_TIMEOUT, right)
-        .await;
-    env.wait_until("the report", WAIT_TIMEOUT, |env| unstable(env, "False"))
-        .await;
+    env.wait_until(
+        "the selector is restored after the loop ends",
+        WAIT_TIMEOUT,
+        is_restored,
+    )
+    .await;
+    env.wait_until("ReconcileUnstable is False", WAIT_TIMEOUT, |env| {
+        unstable(env, "False")
+    })
+    .await;
     assert_idle(&env).await;
 }
 
@@ -231,8 +249,8 @@ async fn yields_successive_conflicting_fields() {
         ("type", json!("LoadBalancer")),
         ("publishNotReadyAddresses", json!(false)),
     ] {
-        let wanted = json!({"spec": {field: value}});
-        env.apply_as(field, "services", "shop-primary", &wanted);
+        let patch = json!({"spec": {field: value}});
+        env.apply_as(field, "services", "shop-primary", &patch);
         env.advance(SETTLE_TIME).await;
     }
     assert_idle(&env).await;
@@ -243,10 +261,10 @@ async fn yields_successive_conflicting_fields() {
     let conditions = conditions.as_array().unwrap();
     let conflict = conditions
         .iter()
-        .find(|one| one["type"] == "FieldConflict")
+        .find(|condition| condition["type"] == "FieldConflict")
         .unwrap();
-    let said = conflict["message"].as_str().unwrap();
-    assert!(said.contains(".spec.type") && said.contains(".spec.publishNotReadyAddresses"));
+    let message = conflict["message"].as_str().unwrap();
+    assert!(message.contains(".spec.type") && message.contains(".spec.publishNotReadyAddresses"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -260,14 +278,17 @@ async fn api_rejection_is_not_reported_as_update_loop() {
     env.api.delete("services", "shop-primary");
     env.advance(Duration::from_mins(2)).await;
     let conditions = env.status("shop")["conditions"].clone();
-    let is = |kind: &str| {
+    let find_condition = |kind: &str| {
         let all = conditions.as_array().unwrap();
-        all.iter().find(|one| one["type"] == kind).unwrap().clone()
+        all.iter()
+            .find(|condition| condition["type"] == kind)
+            .unwrap()
+            .clone()
     };
-    assert_eq!(is("Reconciled")["reason"], "ApiRefused");
-    assert_eq!(is("ReconcileUnstable")["status"], "False");
+    assert_eq!(find_condition("Reconciled")["reason"], "ApiRefused");
+    assert_eq!(find_condition("ReconcileUnstable")["status"], "False");
     env.api.set_faults(None);
-    let back = |env: &TestEnv| !get(env, "services", "shop-primary").is_null();
-    env.wait_until("it is there again", WAIT_TIMEOUT, back)
+    let is_restored = |env: &TestEnv| !get(env, "services", "shop-primary").is_null();
+    env.wait_until("the Service is recreated", WAIT_TIMEOUT, is_restored)
         .await;
 }

@@ -14,12 +14,12 @@ const ENDPOINT_SLICE_CONTROLLER: &str = "endpointslice-controller.k8s.io";
 const FALLBACK_SLICE: &str = "shop-primary-katazuke";
 const MANAGED_BY_LABEL: &str = "endpointslice.kubernetes.io/managed-by";
 
-/// There is a slice of the Service, with its labels, that leads to a Pod that there was.
-fn create_stale_slice(env: &TestEnv, name: &str, kept_by: &str) {
+/// Creates an EndpointSlice of the primary Service that points to a deleted Pod.
+fn create_stale_slice(env: &TestEnv, name: &str, managed_by: &str) {
     let service = env.api.get("services", NAMESPACE, "shop-primary").unwrap();
     let mut labels = service["metadata"]["labels"].clone();
     labels["kubernetes.io/service-name"] = "shop-primary".into();
-    labels[MANAGED_BY_LABEL] = kept_by.into();
+    labels[MANAGED_BY_LABEL] = managed_by.into();
     let slice = json!({
         "apiVersion": GROUP, "kind": "EndpointSlice",
         "metadata": {"name": name, "namespace": NAMESPACE, "labels": labels},
@@ -32,7 +32,7 @@ fn create_stale_slice(env: &TestEnv, name: &str, kept_by: &str) {
     env.api.put(GROUP, "endpointslices", slice);
 }
 
-/// The Pods that a slice leads to; `None`: there is no such slice.
+/// The Pods that an EndpointSlice points to, or `None` if it does not exist.
 fn target_pods(env: &TestEnv, name: &str) -> Option<Vec<String>> {
     let slice = env.api.get("endpointslices", NAMESPACE, name)?;
     let endpoints = slice["endpoints"].as_array().unwrap().iter();
@@ -45,7 +45,7 @@ async fn healthy_cluster(seed: u64) -> (TestEnv, OperatorProcess) {
     let process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 3}));
     let is_healthy = |env: &TestEnv| env.is_healthy("shop");
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, is_healthy)
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, is_healthy)
         .await;
     (env, process)
 }
@@ -56,23 +56,33 @@ async fn fallback_slice_routes_to_primary_until_controller_catches_up() {
     let before = env.api.writes().len();
     create_stale_slice(&env, "theirs", ENDPOINT_SLICE_CONTROLLER);
     let primary = format!("shop-{}", env.primary("shop").unwrap());
-    let is_led = |env: &TestEnv| target_pods(env, FALLBACK_SLICE) == Some(vec![primary.clone()]);
-    env.wait_until("writers are led there", Duration::from_secs(2), is_led)
-        .await;
-    let is_told = |env: &TestEnv| {
+    let routes_to_primary =
+        |env: &TestEnv| target_pods(env, FALLBACK_SLICE) == Some(vec![primary.clone()]);
+    env.wait_until(
+        "the fallback EndpointSlice points to the primary",
+        Duration::from_secs(2),
+        routes_to_primary,
+    )
+    .await;
+    let has_event = |env: &TestEnv| {
         let events = env.api.all("events");
         events.iter().any(|event| event["reason"] == "WritersLed")
     };
-    env.wait_until("the report", WAIT_TIMEOUT, is_told).await;
+    env.wait_until("a WritersLed Event", WAIT_TIMEOUT, has_event)
+        .await;
     env.advance(Duration::from_mins(1)).await;
     assert_eq!(target_pods(&env, "theirs"), Some(vec!["shop-9".to_owned()]));
 
     env.api.change("endpointslices", "theirs", |slice| {
         slice["endpoints"][0]["targetRef"]["name"] = primary.clone().into();
     });
-    let is_gone = |env: &TestEnv| target_pods(env, FALLBACK_SLICE).is_none();
-    env.wait_until("it has followed", WAIT_TIMEOUT, is_gone)
-        .await;
+    let is_deleted = |env: &TestEnv| target_pods(env, FALLBACK_SLICE).is_none();
+    env.wait_until(
+        "the fallback EndpointSlice is deleted",
+        WAIT_TIMEOUT,
+        is_deleted,
+    )
+    .await;
     let writes = env.api.writes().split_off(before);
     let to_slices: Vec<_> = writes
         .into_iter()
@@ -83,6 +93,8 @@ async fn fallback_slice_routes_to_primary_until_controller_catches_up() {
         format!("DELETE endpointslices/{FALLBACK_SLICE}"),
     ];
     assert_eq!(to_slices, expected);
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
 }

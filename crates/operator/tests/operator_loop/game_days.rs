@@ -7,7 +7,7 @@ use crate::clusters::{WAIT_TIMEOUT, assert_idle, event_messages, start_healthy_c
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 
-/// What is let in by the three instances, as it stands in their Secrets.
+/// The game day certificate that each agent trusts, from its instance's TLS Secret.
 fn pinned_certificates(env: &TestEnv) -> [Value; 3] {
     ["shop-tls-0", "shop-tls-1", "shop-tls-2"].map(|name| {
         let secret = env.api.get("secrets", NAMESPACE, name);
@@ -15,7 +15,7 @@ fn pinned_certificates(env: &TestEnv) -> [Value; 3] {
     })
 }
 
-/// The certificate in the Secret of whoever breaks things.
+/// The game day controller's client certificate, from Secret `shop-gameday`.
 fn issued_certificate(env: &TestEnv) -> Value {
     let secret = env.api.get("secrets", NAMESPACE, "shop-gameday");
     secret.map_or(Value::Null, |secret| secret["data"]["tls.crt"].clone())
@@ -23,7 +23,10 @@ fn issued_certificate(env: &TestEnv) -> Value {
 
 pub(crate) fn game_days_enabled(env: &TestEnv) -> bool {
     let issued = issued_certificate(env);
-    issued.is_string() && pinned_certificates(env).iter().all(|one| *one == issued)
+    issued.is_string()
+        && pinned_certificates(env)
+            .iter()
+            .all(|pinned| *pinned == issued)
 }
 
 pub(crate) fn game_days_disabled(env: &TestEnv) -> bool {
@@ -39,8 +42,8 @@ pub(crate) fn set_game_days(env: &TestEnv, game_days: &Value) {
 
 fn pods(env: &TestEnv) -> Vec<Value> {
     let pods = env.api.all("pods");
-    let lasting = |pod: &Value| json!([pod["metadata"]["uid"], pod["metadata"]["annotations"]]);
-    pods.iter().map(lasting).collect()
+    let identity = |pod: &Value| json!([pod["metadata"]["uid"], pod["metadata"]["annotations"]]);
+    pods.iter().map(identity).collect()
 }
 
 #[tokio::test(start_paused = true)]
@@ -48,23 +51,43 @@ async fn spec_toggles_game_days_without_changing_pods() {
     let env = TestEnv::new(30, &[("shop", 3)]);
     let _process = start_healthy_cluster(&env, "shop", 3).await;
     assert_idle(&env).await;
-    assert!(game_days_disabled(&env), "the flag alone arms nothing");
+    assert!(
+        game_days_disabled(&env),
+        "the operator flag alone must not enable game days"
+    );
     let before = pods(&env);
 
     set_game_days(&env, &json!({"blastClassMax": 2}));
-    env.wait_until("it is armed", WAIT_TIMEOUT, game_days_enabled)
-        .await;
-    let said = |env: &TestEnv| env.condition("shop", "GameDaysAllowed")["status"] == "True";
-    env.wait_until("that is said", WAIT_TIMEOUT, said).await;
+    env.wait_until(
+        "the game day certificate is issued and pinned",
+        WAIT_TIMEOUT,
+        game_days_enabled,
+    )
+    .await;
+    let is_allowed = |env: &TestEnv| env.condition("shop", "GameDaysAllowed")["status"] == "True";
+    env.wait_until(
+        "condition GameDaysAllowed is updated",
+        WAIT_TIMEOUT,
+        is_allowed,
+    )
+    .await;
     assert_idle(&env).await;
     assert_eq!(pods(&env), before);
 
     set_game_days(&env, &Value::Null);
-    env.wait_until("nothing of it is left", WAIT_TIMEOUT, game_days_disabled)
-        .await;
-    let unsaid = |env: &TestEnv| env.condition("shop", "GameDaysAllowed").is_null();
-    env.wait_until("nothing is said of it", WAIT_TIMEOUT, unsaid)
-        .await;
+    env.wait_until(
+        "the game day certificates are removed",
+        WAIT_TIMEOUT,
+        game_days_disabled,
+    )
+    .await;
+    let is_condition_removed = |env: &TestEnv| env.condition("shop", "GameDaysAllowed").is_null();
+    env.wait_until(
+        "condition GameDaysAllowed is removed",
+        WAIT_TIMEOUT,
+        is_condition_removed,
+    )
+    .await;
     assert_idle(&env).await;
     assert_eq!(pods(&env), before);
 }
@@ -74,19 +97,32 @@ async fn operator_without_flag_removes_certificates() {
     let env = TestEnv::new(31, &[("shop", 3)]);
     let process = start_healthy_cluster(&env, "shop", 3).await;
     set_game_days(&env, &json!({"blastClassMax": 2}));
-    env.wait_until("it is armed", WAIT_TIMEOUT, game_days_enabled)
-        .await;
+    env.wait_until(
+        "the game day certificate is issued and pinned",
+        WAIT_TIMEOUT,
+        game_days_enabled,
+    )
+    .await;
     drop(process);
 
     env.simulation.lock().unwrap().game_days_disabled = true;
     let _next = OperatorProcess::start(&env, "operator-b", 0);
-    env.wait_until("nothing of it is left", WAIT_TIMEOUT, game_days_disabled)
-        .await;
-    let said = |env: &TestEnv| env.condition("shop", "GameDaysAllowed");
-    let refused = |env: &TestEnv| said(env)["reason"] == "OperatorNotArmed";
-    env.wait_until("that is said", WAIT_TIMEOUT, refused).await;
+    env.wait_until(
+        "the game day certificates are removed",
+        WAIT_TIMEOUT,
+        game_days_disabled,
+    )
+    .await;
+    let condition = |env: &TestEnv| env.condition("shop", "GameDaysAllowed");
+    let refused = |env: &TestEnv| condition(env)["reason"] == "OperatorNotArmed";
+    env.wait_until(
+        "condition GameDaysAllowed is updated",
+        WAIT_TIMEOUT,
+        refused,
+    )
+    .await;
     assert_eq!(
-        said(&env)["message"],
+        condition(&env)["message"],
         "Game days cannot run: spec.gameDays allows faults up to blast class 2, but game days \
          are disabled in the operator. Remove spec.gameDays, or enable them with the Helm value \
          gameDays.enabled or with KATAZUKE_GAME_DAYS=true in Deployment katazuke-operator."
@@ -101,13 +137,18 @@ async fn removes_externally_restored_certificate() {
     let _process = start_healthy_cluster(&env, "shop", 3).await;
     let restored = json!({"data": {"gameday.crt": "eA=="}});
     env.apply_as("backup", "secrets", "shop-tls-1", &restored);
-    env.wait_until("it is gone", WAIT_TIMEOUT, game_days_disabled)
-        .await;
-    let heard = |env: &TestEnv| {
+    env.wait_until(
+        "the game day certificate is removed",
+        WAIT_TIMEOUT,
+        game_days_disabled,
+    )
+    .await;
+    let has_event = |env: &TestEnv| {
         let all = event_messages(env, "FieldPutBack");
         all.iter()
             .any(|note| note.contains(".data.gameday.crt of Secret shop-tls-1"))
     };
-    env.wait_until("the report", WAIT_TIMEOUT, heard).await;
+    env.wait_until("a FieldPutBack Event", WAIT_TIMEOUT, has_event)
+        .await;
     assert_idle(&env).await;
 }

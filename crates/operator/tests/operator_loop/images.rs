@@ -79,7 +79,7 @@ async fn unusable_image_stops_no_instance() {
 async fn new_leader_recreates_pods_with_the_accepted_image() {
     let (env, process) = start("mysql:9.7", 2).await;
     update_spec(&env, &json!({"image": "mysql:8.4", "offline": true}));
-    env.wait_until("no instance is left", WAIT_TIMEOUT, |env| {
+    env.wait_until("all instance Pods are deleted", WAIT_TIMEOUT, |env| {
         instance_pods(env).is_empty()
     })
     .await;

@@ -20,7 +20,7 @@ async fn log_lines_include_cluster_and_pass() {
     env.advance(SETTLE_TIME).await;
     let lines = log::take_lines();
 
-    let mut records = BTreeMap::new();
+    let mut epochs = BTreeMap::new();
     for line in lines_with_message(&lines, "cluster state evaluated") {
         for (field, value) in [
             ("namespace", NAMESPACE),
@@ -32,13 +32,13 @@ async fn log_lines_include_cluster_and_pass() {
         assert!(line["situation"].is_string(), "{line}");
         assert!(line["version"].is_u64(), "{line}");
         let pass = line["pass"].as_str().unwrap().to_owned();
-        let former = records.insert(pass, line["epoch"].as_u64().unwrap());
-        // A pass that will do something judges twice.
-        assert!(former.is_none_or(|epoch| Some(epoch) == line["epoch"].as_u64()));
+        let previous = epochs.insert(pass, line["epoch"].as_u64().unwrap());
+        // A pass that takes an action evaluates the cluster state twice.
+        assert!(previous.is_none_or(|epoch| Some(epoch) == line["epoch"].as_u64()));
     }
-    assert!(records.len() > 3, "{records:?}");
+    assert!(epochs.len() > 3, "{epochs:?}");
 
-    let mut told = BTreeSet::new();
+    let mut logged = BTreeSet::new();
     let mut tasks = BTreeMap::new();
     for line in lines_with_message(&lines, "event published") {
         assert_eq!(
@@ -46,13 +46,13 @@ async fn log_lines_include_cluster_and_pass() {
             (&NAMESPACE.into(), &"shop".into())
         );
         let pass = line["pass"].as_str().unwrap().to_owned();
-        if let Some(epoch) = records.get(&pass) {
+        if let Some(epoch) = epochs.get(&pass) {
             assert_eq!(line["epoch"].as_u64(), Some(*epoch), "{line}");
         }
         let task = line["task"].as_str().unwrap().to_owned();
         assert_eq!(tasks.entry(pass).or_insert(task.clone()), &task, "{line}");
-        let word = |field: &str| line[field].as_str().unwrap().to_owned();
-        told.insert((word("kind"), word("name"), word("reason"), word("note")));
+        let text = |field: &str| line[field].as_str().unwrap().to_owned();
+        logged.insert((text("kind"), text("name"), text("reason"), text("note")));
     }
     assert_eq!(
         tasks.values().collect::<BTreeSet<_>>().len(),
@@ -60,20 +60,20 @@ async fn log_lines_include_cluster_and_pass() {
         "{tasks:?}"
     );
     let event = |event: Value| {
-        let word = |value: &Value| value.as_str().unwrap().to_owned();
-        let about = &event["regarding"];
+        let text = |value: &Value| value.as_str().unwrap().to_owned();
+        let regarding = &event["regarding"];
         (
-            word(&about["kind"]),
-            word(&about["name"]),
-            word(&event["reason"]),
-            word(&event["note"]),
+            text(&regarding["kind"]),
+            text(&regarding["name"]),
+            text(&event["reason"]),
+            text(&event["note"]),
         )
     };
     let events: BTreeSet<_> = env.api.all("events").into_iter().map(event).collect();
-    assert_eq!(events, told);
+    assert_eq!(events, logged);
 }
 
-/// No pass is under way when a watch sees that an object lost its labels.
+/// The label repair is triggered by a watch event, outside any reconciliation pass.
 #[tokio::test(start_paused = true)]
 async fn label_repair_is_logged_with_its_own_pass() {
     log::start_capture();
@@ -84,12 +84,13 @@ async fn label_repair_is_logged_with_its_own_pass() {
         let labels = pod["metadata"]["labels"].as_object_mut().unwrap();
         labels.remove(manifests::labels::CLUSTER);
     });
-    let is_it = |event: &Value| event["reason"] == "FieldPutBack";
-    let told = |env: &TestEnv| env.api.all("events").iter().any(is_it);
-    env.wait_until("the report", WAIT_TIMEOUT, told).await;
+    let is_field_put_back = |event: &Value| event["reason"] == "FieldPutBack";
+    let has_event = |env: &TestEnv| env.api.all("events").iter().any(is_field_put_back);
+    env.wait_until("a FieldPutBack Event", WAIT_TIMEOUT, has_event)
+        .await;
     let lines = log::take_lines();
     let line = lines_with_message(&lines, "event published")
-        .find(|line| is_it(line))
+        .find(|line| is_field_put_back(line))
         .unwrap();
     for (field, value) in [
         ("namespace", NAMESPACE),

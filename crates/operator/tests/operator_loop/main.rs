@@ -4,7 +4,7 @@
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
-    reason = "helpers of tests, which clippy takes for other code"
+    reason = "clippy does not recognize test helpers as test code"
 )]
 
 mod adoption;

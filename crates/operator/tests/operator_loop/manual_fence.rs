@@ -24,18 +24,18 @@ fn unfence(env: &TestEnv) {
 fn situation(env: &TestEnv, name: &str) -> Value {
     let status = env.status("shop");
     let instances = status["instances"].as_array().unwrap();
-    let of = instances.iter().find(|one| one["name"] == name);
-    of.map_or(Value::Null, |one| one["situation"].clone())
+    let instance = instances.iter().find(|instance| instance["name"] == name);
+    instance.map_or(Value::Null, |instance| instance["situation"].clone())
 }
 
-/// Uids of its Pod and its claim, and the role that Services see.
+/// The UIDs of the instance's Pod and PVC, and the role label that Services select on.
 fn uids_and_role(env: &TestEnv, name: &str) -> [Value; 3] {
     let pod = env.api.get("pods", NAMESPACE, name).unwrap();
-    let claim = format!("data-{name}-0");
-    let claim = env.api.get("persistentvolumeclaims", NAMESPACE, &claim);
+    let pvc = format!("data-{name}-0");
+    let pvc = env.api.get("persistentvolumeclaims", NAMESPACE, &pvc);
     [
         pod["metadata"]["uid"].clone(),
-        claim.unwrap()["metadata"]["uid"].clone(),
+        pvc.unwrap()["metadata"]["uid"].clone(),
         pod["metadata"]["labels"]["mysql.katazuke.dev/role"].clone(),
     ]
 }
@@ -49,17 +49,17 @@ async fn fenced_replica_keeps_pod_and_pvc_and_rejoins() {
     let env = TestEnv::new(21, &[("shop", 3)]);
     let process = start_healthy_cluster(&env, "shop", 3).await;
     env.advance(SETTLE_TIME).await;
-    let [pod, claim, role] = uids_and_role(&env, "shop-2");
+    let [pod, pvc, role] = uids_and_role(&env, "shop-2");
     assert_eq!(role, "replica");
     fence(&env, &json!("shop-2"));
-    env.wait_until("it is fenced", WAIT_TIMEOUT, |env| {
+    env.wait_until("the instance is Fenced", WAIT_TIMEOUT, |env| {
         situation(env, "shop-2") == "Fenced"
     })
     .await;
     assert_idle(&env).await;
     assert_eq!(
         uids_and_role(&env, "shop-2"),
-        [pod.clone(), claim.clone(), Value::Null]
+        [pod.clone(), pvc.clone(), Value::Null]
     );
     let status = env.status("shop");
     let command = "kubectl katazuke unfence shop shop-2 --namespace db";
@@ -69,24 +69,24 @@ async fn fenced_replica_keeps_pod_and_pvc_and_rejoins() {
     );
     assert_eq!(status["situation"], "Degraded");
     let ready = env.condition("shop", "Ready");
-    assert_eq!(ready["status"], "True", "the spec is in place: {status}");
+    assert_eq!(
+        ready["status"], "True",
+        "a fence must not affect condition Ready: {status}"
+    );
     assert_eq!(event_count(&env, "InstanceFenced"), 1);
 
-    // Another leader finds it so, and tells nothing of it.
+    // A new leader keeps the fence and does not repeat the Event.
     drop(process);
     let _next = OperatorProcess::start(&env, "operator-b", 0);
     assert_idle(&env).await;
 
     unfence(&env);
-    env.wait_until("it is Healthy again", WAIT_TIMEOUT, |env| {
+    env.wait_until("the cluster is Healthy again", WAIT_TIMEOUT, |env| {
         env.is_healthy("shop")
     })
     .await;
     env.advance(SETTLE_TIME).await;
-    assert_eq!(
-        uids_and_role(&env, "shop-2"),
-        [pod, claim, json!("replica")]
-    );
+    assert_eq!(uids_and_role(&env, "shop-2"), [pod, pvc, json!("replica")]);
     let events = (
         event_count(&env, "InstanceFenced"),
         event_count(&env, "InstanceUnfenced"),
@@ -102,23 +102,24 @@ async fn rejected_fence_is_reported_in_status_event_and_metric() {
     let process = start_healthy_cluster(&env, "shop", 3).await;
     env.advance(SETTLE_TIME).await;
     fence(&env, &json!("shop-7"));
-    let is_told = |env: &TestEnv| !cluster_event_messages(env, "FenceRefused").is_empty();
-    env.wait_until("the report", WAIT_TIMEOUT, is_told).await;
+    let has_event = |env: &TestEnv| !cluster_event_messages(env, "FenceRefused").is_empty();
+    env.wait_until("a FenceRefused Event", WAIT_TIMEOUT, has_event)
+        .await;
     assert_idle(&env).await;
     let why = env.status("shop")["why"].clone();
-    let names_it =
+    let expected =
         "shop-7 in annotation mysql.katazuke.dev/fenced was ignored: it is not an instance";
-    assert!(why.as_str().unwrap().contains(names_it), "{why}");
+    assert!(why.as_str().unwrap().contains(expected), "{why}");
     assert!(env.is_healthy("shop"), "{why}");
-    let counted = r#"katazuke_cluster_refusals_total{namespace="db",cluster="shop",act="fenced",gate="Fence"} 1"#;
+    let series = r#"katazuke_cluster_refusals_total{namespace="db",cluster="shop",act="fenced",gate="Fence"} 1"#;
     let text = process.metrics.encode();
-    assert!(text.lines().any(|line| line == counted), "{text}");
+    assert!(text.lines().any(|line| line == series), "{text}");
 
     env.api.change("mysqlclusters", "shop", |shop| {
         shop["metadata"]["annotations"]["mysql.katazuke.dev/swichover"] = json!("m1");
     });
-    let is_told = |env: &TestEnv| !cluster_event_messages(env, "AnnotationUnknown").is_empty();
-    env.wait_until("the misspelt key is told", WAIT_TIMEOUT, is_told)
+    let has_event = |env: &TestEnv| !cluster_event_messages(env, "AnnotationUnknown").is_empty();
+    env.wait_until("an AnnotationUnknown Event", WAIT_TIMEOUT, has_event)
         .await;
 
     // A new leader sees in the status that the Event was already published.
@@ -134,14 +135,14 @@ async fn fenced_primary_switches_over_before_stopping() {
     let _process = start_healthy_cluster(&env, "shop", 3).await;
     env.advance(SETTLE_TIME).await;
     let old = format!("shop-{}", env.primary("shop").unwrap());
-    let [pod, claim, _] = uids_and_role(&env, &old);
+    let [pod, pvc, _] = uids_and_role(&env, &old);
     fence(&env, &json!(old));
-    env.wait_until("it is fenced", WAIT_TIMEOUT, |env| {
+    env.wait_until("the instance is Fenced", WAIT_TIMEOUT, |env| {
         situation(env, &old) == "Fenced"
     })
     .await;
     assert_idle(&env).await;
-    assert_eq!(uids_and_role(&env, &old), [pod, claim, Value::Null]);
+    assert_eq!(uids_and_role(&env, &old), [pod, pvc, Value::Null]);
     assert_ne!(format!("shop-{}", env.primary("shop").unwrap()), old);
     assert_eq!(env.condition("shop", "Available")["status"], "True");
     assert_eq!(env.violation(), None);

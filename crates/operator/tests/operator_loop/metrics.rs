@@ -6,7 +6,7 @@ use crate::clusters::{WAIT_TIMEOUT, start_healthy_cluster};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
 
-/// Of the one series of this name that has these labels beside the cluster's.
+/// The value of the cluster's series with this name and these additional labels.
 fn sample_value(process: &OperatorProcess, name: &str, labels: &str) -> Option<f64> {
     let text = process.metrics.encode();
     let series = format!(r#"katazuke_cluster_{name}{{namespace="db",cluster="shop"{labels}}} "#);
@@ -18,47 +18,48 @@ fn sample_value(process: &OperatorProcess, name: &str, labels: &str) -> Option<f
 async fn failover_records_situations_steps_and_downtime() {
     let env = TestEnv::new(21, &[("shop", 3)]);
     let process = start_healthy_cluster(&env, "shop", 3).await;
-    let of = |situation| format!(r#",situation="{situation}""#);
-    let of_step = |step| format!(r#",transition="Failover",step="{step}""#);
+    let label = |situation| format!(r#",situation="{situation}""#);
+    let step_labels = |step| format!(r#",transition="Failover",step="{step}""#);
     assert_eq!(
-        sample_value(&process, "situations_total", &of("Promoting")),
+        sample_value(&process, "situations_total", &label("Promoting")),
         None
     );
-    let former = env.primary("shop").unwrap();
-    env.with_model("shop", |stage| stage.kill_mysqld(former));
-    let replaced = |env: &TestEnv| {
-        let another = env.primary("shop").is_some_and(|now| now != former);
-        another && env.is_healthy("shop")
+    let previous = env.primary("shop").unwrap();
+    env.with_model("shop", |model| model.kill_mysqld(previous));
+    let has_failed_over = |env: &TestEnv| {
+        let has_new_primary = env.primary("shop").is_some_and(|now| now != previous);
+        has_new_primary && env.is_healthy("shop")
     };
-    env.wait_until("another primary", WAIT_TIMEOUT, replaced)
+    env.wait_until("a new primary", WAIT_TIMEOUT, has_failed_over)
         .await;
 
     assert_eq!(sample_value(&process, "failovers_total", ""), Some(1.0));
     for situation in ["FailingOver", "Promoting"] {
-        let times = sample_value(&process, "situations_total", &of(situation));
-        assert!(times >= Some(1.0), "{situation}: {times:?}");
-        let seconds = sample_value(&process, "situation_seconds_total", &of(situation));
+        let count = sample_value(&process, "situations_total", &label(situation));
+        assert!(count >= Some(1.0), "{situation}: {count:?}");
+        let seconds = sample_value(&process, "situation_seconds_total", &label(situation));
         assert!(seconds.is_some(), "{situation}");
     }
-    let healthy = sample_value(&process, "situation_seconds_total", &of("Healthy"));
+    let healthy = sample_value(&process, "situation_seconds_total", &label("Healthy"));
     assert!(healthy > Some(0.0), "{healthy:?}");
     for step in ["Fencing", "Promoting"] {
-        let ended = sample_value(&process, "step_duration_seconds_count", &of_step(step));
-        assert_eq!(ended, Some(1.0), "{step}");
+        let count = sample_value(&process, "step_duration_seconds_count", &step_labels(step));
+        assert_eq!(count, Some(1.0), "{step}");
     }
-    let gap = sample_value(&process, "write_gap_last_seconds", "");
-    assert!(gap > Some(0.0), "{gap:?}");
+    let downtime = sample_value(&process, "write_gap_last_seconds", "");
+    assert!(downtime > Some(0.0), "{downtime:?}");
 }
 
-/// Clients wait for its next steps, which are written before the rest of the status.
+/// The failover steps are written before the rest of the status, to keep write downtime short. The
+/// first of these writes must therefore also set the situation.
 #[tokio::test(start_paused = true)]
 async fn first_failover_write_sets_situation() {
     let env = TestEnv::new(23, &[("shop", 3)]);
     let _process = start_healthy_cluster(&env, "shop", 3).await;
-    let former = env.primary("shop").unwrap();
-    env.with_model("shop", |stage| stage.kill_mysqld(former));
-    let replaced = |env: &TestEnv| env.primary("shop").is_some_and(|now| now != former);
-    env.wait_until("another primary", WAIT_TIMEOUT, replaced)
+    let previous = env.primary("shop").unwrap();
+    env.with_model("shop", |model| model.kill_mysqld(previous));
+    let has_failed_over = |env: &TestEnv| env.primary("shop").is_some_and(|now| now != previous);
+    env.wait_until("a new primary", WAIT_TIMEOUT, has_failed_over)
         .await;
     let first = env.api.with_store(|store| {
         let mut states = store.history.iter().map(|change| &change.object["status"]);
@@ -74,17 +75,22 @@ async fn first_failover_write_sets_situation() {
 async fn exports_errant_transactions_and_certificate_expiry_per_instance() {
     let env = TestEnv::new(22, &[("shop", 3)]);
     let process = start_healthy_cluster(&env, "shop", 3).await;
-    let of = |ordinal| format!(r#",instance="shop-{ordinal}""#);
-    let told = |name| [0, 1, 2].map(|ordinal| sample_value(&process, name, &of(ordinal)));
-    let is_told = |_: &TestEnv| {
-        let authority = sample_value(&process, "authority_expiry_time_seconds", "");
-        let certificates = told("certificate_expiry_time_seconds");
-        // Ninety days, and ten years.
+    let label = |ordinal| format!(r#",instance="shop-{ordinal}""#);
+    let per_instance =
+        |name| [0, 1, 2].map(|ordinal| sample_value(&process, name, &label(ordinal)));
+    let is_exported = |_: &TestEnv| {
+        let ca_expiry = sample_value(&process, "authority_expiry_time_seconds", "");
+        let certificates = per_instance("certificate_expiry_time_seconds");
+        // Instance certificates last 90 days, and the CA ten years.
         certificates
             .iter()
-            .all(|one| *one > Some(0.0) && *one < authority)
+            .all(|expiry| *expiry > Some(0.0) && *expiry < ca_expiry)
     };
-    env.wait_until("the certificates", WAIT_TIMEOUT, is_told)
-        .await;
-    assert_eq!(told("errant_transactions"), [Some(0.0); 3]);
+    env.wait_until(
+        "the certificate expiry metrics are exported",
+        WAIT_TIMEOUT,
+        is_exported,
+    )
+    .await;
+    assert_eq!(per_instance("errant_transactions"), [Some(0.0); 3]);
 }

@@ -19,14 +19,14 @@ fn service(env: &TestEnv, name: &str) -> Value {
     service.unwrap_or_default()
 }
 
-/// What was made for a cluster, whatever its kind.
+/// The objects of any kind that have the cluster's label.
 fn objects_of(env: &TestEnv, cluster: &str) -> Vec<String> {
     env.api.with_store(|store| {
         let label = manifests::labels::CLUSTER;
-        let ours = store
+        let labeled = store
             .all()
             .filter(|(_, object)| object["metadata"]["labels"][label] == cluster);
-        ours.map(|(place, _)| place.describe()).collect()
+        labeled.map(|(key, _)| key.describe()).collect()
     })
 }
 
@@ -48,25 +48,25 @@ async fn assert_later_cluster_is_blocked(first: &str, later: &str, shared: &str)
     let before = service(&env, shared);
     create(&env, later);
     let refused = |env: &TestEnv| env.condition(later, "Reconciled")["reason"] == "NameTaken";
-    env.wait_until("the name is refused", WAIT_TIMEOUT, refused)
+    env.wait_until("reason NameTaken", WAIT_TIMEOUT, refused)
         .await;
-    let said = format!(
+    let expected = format!(
         "MySQLCluster {later} needs Service {shared}, but MySQLCluster {first} already uses \
          that name. The cluster cannot be provisioned. Delete MySQLCluster {later} and recreate \
          it with a different name"
     );
-    assert_eq!(env.condition(later, "Reconciled")["message"], said);
+    assert_eq!(env.condition(later, "Reconciled")["message"], expected);
     assert_idle(&env).await;
     let why = env.status(later)["why"].clone();
-    assert!(why.as_str().unwrap().contains(&said), "{why}");
-    assert_eq!(event_messages(&env, "ReconcileFailed"), [said]);
+    assert!(why.as_str().unwrap().contains(&expected), "{why}");
+    assert_eq!(event_messages(&env, "ReconcileFailed"), [expected]);
     assert_eq!(objects_of(&env, later), [] as [String; 0]);
     assert_eq!(service(&env, shared), before);
 
-    // The name stays taken while the object itself is away.
+    // The name stays reserved while the Service is deleted.
     env.api.delete("services", shared);
-    let back = |env: &TestEnv| service(env, shared)["spec"] == before["spec"];
-    env.wait_until("the Service is back", WAIT_TIMEOUT, back)
+    let is_recreated = |env: &TestEnv| service(env, shared)["spec"] == before["spec"];
+    env.wait_until("the Service is recreated", WAIT_TIMEOUT, is_recreated)
         .await;
     env.api.delete("pods", &format!("{first}-1"));
     env.advance(SETTLE_TIME).await;
@@ -92,7 +92,7 @@ async fn does_not_take_over_primary_or_replica_service() {
 #[tokio::test(start_paused = true)]
 async fn only_one_of_two_conflicting_clusters_is_provisioned() {
     let env = TestEnv::new(41, &[("x", 1), ("x-primary", 1)]);
-    // Between a look and what rests on it there is time for the other.
+    // Delay Service requests so that each cluster can act between the other's check and create.
     env.api.set_faults(Some(Box::new(|call| {
         let time = Duration::from_millis(20);
         (call.plural == "services").then_some(Fault::Delay(time))
@@ -100,8 +100,13 @@ async fn only_one_of_two_conflicting_clusters_is_provisioned() {
     let _process = OperatorProcess::start(&env, "operator-a", 0);
     create(&env, "x");
     create(&env, "x-primary");
-    let one = |env: &TestEnv| env.is_healthy("x") || env.is_healthy("x-primary");
-    env.wait_until("one is Healthy", WAIT_TIMEOUT, one).await;
+    let is_either_healthy = |env: &TestEnv| env.is_healthy("x") || env.is_healthy("x-primary");
+    env.wait_until(
+        "one of the clusters is Healthy",
+        WAIT_TIMEOUT,
+        is_either_healthy,
+    )
+    .await;
     let other = if env.is_healthy("x") {
         "x-primary"
     } else {
@@ -112,7 +117,7 @@ async fn only_one_of_two_conflicting_clusters_is_provisioned() {
     assert_eq!(objects_of(&env, other), [] as [String; 0]);
 }
 
-/// Both were made by a version that did not look.
+/// Simulates two conflicting clusters created by an operator version without the name check.
 #[tokio::test(start_paused = true)]
 async fn running_cluster_reports_name_conflict_without_update_loop() {
     let env = TestEnv::new(42, &[("x", 1), ("other", 1)]);
@@ -127,7 +132,8 @@ async fn running_cluster_reports_name_conflict_without_update_loop() {
         metadata["ownerReferences"][0]["uid"] = json!("uid-of-other");
     });
     let refused = |env: &TestEnv| env.condition("x", "Reconciled")["reason"] == "NameTaken";
-    env.wait_until("that is said", WAIT_TIMEOUT, refused).await;
+    env.wait_until("reason NameTaken", WAIT_TIMEOUT, refused)
+        .await;
     assert_idle(&env).await;
     assert!(env.is_healthy("x"));
 }
@@ -153,14 +159,18 @@ async fn malformed_switchover_is_rejected_with_example() {
     env.api.change("mysqlclusters", "shop", |shop| {
         shop["metadata"]["annotations"][manifests::labels::SWITCHOVER] = json!("to=shop-0");
     });
-    let said = |env: &TestEnv| !cluster_event_messages(env, "SwitchoverRefused").is_empty();
-    env.wait_until("it is refused", WAIT_TIMEOUT, said).await;
+    let has_event = |env: &TestEnv| !cluster_event_messages(env, "SwitchoverRefused").is_empty();
+    env.wait_until("a SwitchoverRefused Event", WAIT_TIMEOUT, has_event)
+        .await;
     assert_idle(&env).await;
-    let notes = cluster_event_messages(&env, "SwitchoverRefused");
-    assert_eq!(notes.len(), 1, "{notes:?}");
-    assert!(notes[0].contains("`maintenance-1 to=shop-1`"), "{notes:?}");
+    let messages = cluster_event_messages(&env, "SwitchoverRefused");
+    assert_eq!(messages.len(), 1, "{messages:?}");
+    assert!(
+        messages[0].contains("`maintenance-1 to=shop-1`"),
+        "{messages:?}"
+    );
     let why = env.status("shop")["why"].clone();
-    assert!(why.as_str().unwrap().contains(&notes[0]), "{why}");
+    assert!(why.as_str().unwrap().contains(&messages[0]), "{why}");
     assert_eq!(env.status("shop")["ha"]["epoch"], epoch);
 }
 
@@ -186,7 +196,7 @@ async fn pod_without_spec_hash_restarts_only_on_spec_change() {
                 .iter()
                 .all(|pod| pod["spec"]["containers"][0]["image"] == "mysql:9.7.9")
     };
-    env.wait_until("both are of the new spec", WAIT_TIMEOUT, restarted)
+    env.wait_until("both Pods have the new image", WAIT_TIMEOUT, restarted)
         .await;
 }
 
@@ -195,28 +205,28 @@ async fn backs_off_in_terminating_namespace() {
     let env = TestEnv::new(46, &[("shop", 3)]);
     let _process = start_healthy_cluster(&env, "shop", 3).await;
     env.advance(SETTLE_TIME).await;
-    let tries = Arc::new(Mutex::new(Vec::new()));
-    let noted = tries.clone();
-    let begun = Instant::now();
+    let attempts = Arc::new(Mutex::new(Vec::new()));
+    let recorded = attempts.clone();
+    let started_at = Instant::now();
     env.api.set_faults(Some(Box::new(move |call| {
-        let makes = call.plural == "pods" && *call.method == http::Method::POST;
-        if makes {
-            noted.lock().unwrap().push(begun.elapsed());
+        let is_pod_create = call.plural == "pods" && *call.method == http::Method::POST;
+        if is_pod_create {
+            recorded.lock().unwrap().push(started_at.elapsed());
         }
-        makes.then_some(Fault::NamespaceTerminating)
+        is_pod_create.then_some(Fault::NamespaceTerminating)
     })));
     env.api.delete("pods", "shop-2");
     env.advance(Duration::from_secs(40)).await;
-    let tries = tries.lock().unwrap().clone();
-    assert!((3..=4).contains(&tries.len()), "{tries:?}");
-    let pauses: Vec<Duration> = tries
+    let attempts = attempts.lock().unwrap().clone();
+    assert!((3..=4).contains(&attempts.len()), "{attempts:?}");
+    let delays: Vec<Duration> = attempts
         .windows(2)
-        .map(|two| two[1].saturating_sub(two[0]))
+        .map(|pair| pair[1].saturating_sub(pair[0]))
         .collect();
-    let longer = |two: &[Duration]| two[1] >= two[0] * 3 / 2;
-    assert!(pauses.windows(2).all(longer), "{pauses:?}");
-    let notes = cluster_event_messages(&env, "ActionFailed");
-    assert_eq!(notes.len(), 1, "{notes:?}");
+    let increases = |pair: &[Duration]| pair[1] >= pair[0] * 3 / 2;
+    assert!(delays.windows(2).all(increases), "{delays:?}");
+    let messages = cluster_event_messages(&env, "ActionFailed");
+    assert_eq!(messages.len(), 1, "{messages:?}");
     let why = env.status("shop")["why"].clone();
     assert!(why.as_str().unwrap().contains("being terminated"), "{why}");
 }

@@ -71,11 +71,11 @@ async fn released_cluster(seed: u64) -> TestEnv {
 async fn recreate_pod(env: &TestEnv, name: &str) {
     let before = uids(env, "pods");
     env.api.delete("pods", name);
-    let is_back = |env: &TestEnv| {
+    let is_recreated = |env: &TestEnv| {
         let now = uids(env, "pods");
         now.len() == before.len() && now != before && env.is_healthy("shop")
     };
-    env.wait_until("the Pod is back", WAIT_TIMEOUT, is_back)
+    env.wait_until("the Pod is recreated", WAIT_TIMEOUT, is_recreated)
         .await;
 }
 
@@ -128,8 +128,10 @@ async fn upgrade_after_the_first_object_keeps_the_released_identity() {
     let service = manifests::services(&manifests::validate(&resource).unwrap()).headless;
     env.api.put("v1", "services", json!(service));
     let _process = OperatorProcess::start(&env, "operator-a", 0);
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
     assert_eq!(
         ["shop-0", "shop-1"].map(|pod| server_id(&env, pod)),
         RELEASED_IDS
@@ -151,8 +153,10 @@ async fn names_after_adoption(seed: u64, is_kept: fn(&str) -> bool) -> Vec<Strin
     env.api.change("mysqlclusters", "shop", |shop| {
         shop["metadata"]["annotations"][ADOPT_VOLUMES] = json!("uid-of-shop");
     });
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
     env.advance(SETTLE_TIME).await;
     application_names(&env)
 }

@@ -20,11 +20,11 @@ fn config_map_data(env: &TestEnv) -> Value {
 
 fn reported_faults(env: &TestEnv) -> FaultStatus {
     let data = config_map_data(env);
-    let told = data["told"].as_str().map(serde_json::from_str);
-    told.map(Result::unwrap).unwrap_or_default()
+    let report = data["told"].as_str().map(serde_json::from_str);
+    report.map(Result::unwrap).unwrap_or_default()
 }
 
-/// As whoever runs game days does.
+/// Requests a fault through the ConfigMap, as the game day controller does.
 fn request_fault(env: &TestEnv, cluster_uid: &str, fault: OperatorFault) {
     let injection = FaultInjection {
         id: FAULT_ID.to_owned(),
@@ -42,21 +42,26 @@ fn uid_of_pod(env: &TestEnv, name: &str) -> Value {
     pod.unwrap_or_default()["metadata"]["uid"].clone()
 }
 
-/// A Healthy cluster, an operator that may be broken, and one that stands by.
+/// A Healthy cluster with a leader that accepts fault injection and a standby operator.
 async fn cluster_allowing_operator_faults(seed: u64) -> (TestEnv, [OperatorProcess; 2]) {
     let env = TestEnv::new(seed, &[("shop", 3), ("mall", 3)]);
     env.simulation.lock().unwrap().operator_faults = "db/shop".parse().unwrap();
-    let leads = start_healthy_cluster(&env, "shop", 3).await;
-    let stands_by = OperatorProcess::start(&env, "operator-b", 1);
-    let tells = |env: &TestEnv| reported_faults(env).server.is_some();
-    env.wait_until("it tells that it may be broken", WAIT_TIMEOUT, tells)
-        .await;
+    let leader = start_healthy_cluster(&env, "shop", 3).await;
+    let standby = OperatorProcess::start(&env, "operator-b", 1);
+    let accepts_faults = |env: &TestEnv| reported_faults(env).server.is_some();
+    env.wait_until(
+        "the operator reports that it accepts faults",
+        WAIT_TIMEOUT,
+        accepts_faults,
+    )
+    .await;
     assert_eq!(config_map_data(&env)["allowed"], "db/shop\n");
     assert_idle(&env).await;
-    (env, [leads, stands_by])
+    (env, [leader, standby])
 }
 
-/// Until all is as before; what was written until the operator told that the fault is over.
+/// Injects a fault, deletes a replica's Pod and waits for recovery. Returns the API writes made
+/// before the operator reported the end of the fault.
 async fn inject_and_recover(env: &TestEnv, fault: OperatorFault) -> Vec<String> {
     let process = reported_faults(env).server;
     let primary = env.status("shop")["primary"].clone();
@@ -65,14 +70,16 @@ async fn inject_and_recover(env: &TestEnv, fault: OperatorFault) -> Vec<String> 
     } else {
         "shop-1"
     };
-    let former = uid_of_pod(env, replica);
+    let previous = uid_of_pod(env, replica);
     request_fault(env, "uid-of-shop", fault);
-    let begins = |env: &TestEnv| reported_faults(env).active == [FAULT_ID];
-    env.wait_until("it begins", WAIT_TIMEOUT, begins).await;
+    let is_active = |env: &TestEnv| reported_faults(env).active == [FAULT_ID];
+    env.wait_until("the fault is active", WAIT_TIMEOUT, is_active)
+        .await;
     let before = env.api.writes().len();
     env.api.delete("pods", replica);
-    let is_over = |env: &TestEnv| reported_faults(env).active.is_empty();
-    env.wait_until("it is over", WAIT_TIMEOUT, is_over).await;
+    let has_ended = |env: &TestEnv| reported_faults(env).active.is_empty();
+    env.wait_until("the fault ends", WAIT_TIMEOUT, has_ended)
+        .await;
     let written: Vec<String> = env
         .api
         .writes()
@@ -80,16 +87,20 @@ async fn inject_and_recover(env: &TestEnv, fault: OperatorFault) -> Vec<String> 
         .into_iter()
         .take_while(|write| !write.contains(CONFIG_MAP))
         .collect();
-    let ends_it = matches!(
+    let changes_leader = matches!(
         fault,
         OperatorFault::CrashBeforeWrite | OperatorFault::CrashAfterWrite | OperatorFault::LoseLease
     );
-    assert_eq!(reported_faults(env).server != process, ends_it, "who leads");
-    let is_mended = |env: &TestEnv| {
+    assert_eq!(
+        reported_faults(env).server != process,
+        changes_leader,
+        "only a crash or Lease loss may change the leader"
+    );
+    let is_recreated = |env: &TestEnv| {
         let pod = uid_of_pod(env, replica);
-        pod.is_string() && pod != former && env.is_healthy("shop")
+        pod.is_string() && pod != previous && env.is_healthy("shop")
     };
-    env.wait_until("the Pod is made anew", WAIT_TIMEOUT * 2, is_mended)
+    env.wait_until("the Pod is recreated", WAIT_TIMEOUT * 2, is_recreated)
         .await;
     assert_eq!(env.status("shop")["primary"], primary);
     assert_idle(env).await;
@@ -98,7 +109,7 @@ async fn inject_and_recover(env: &TestEnv, fault: OperatorFault) -> Vec<String> 
 
 #[tokio::test(start_paused = true)]
 async fn recovers_from_api_failures() {
-    let (env, _lives) = cluster_allowing_operator_faults(40).await;
+    let (env, _operators) = cluster_allowing_operator_faults(40).await;
     let fail = OperatorFault::FailApi { seconds: 60 };
     let written = inject_and_recover(&env, fail).await;
     assert!(written.is_empty(), "{written:#?}");
@@ -106,7 +117,7 @@ async fn recovers_from_api_failures() {
 
 #[tokio::test(start_paused = true)]
 async fn recovers_from_write_conflicts() {
-    let (env, _lives) = cluster_allowing_operator_faults(41).await;
+    let (env, _operators) = cluster_allowing_operator_faults(41).await;
     let conflict = OperatorFault::ConflictApi { seconds: 60 };
     let written = inject_and_recover(&env, conflict).await;
     assert!(written.is_empty(), "{written:#?}");
@@ -114,7 +125,7 @@ async fn recovers_from_write_conflicts() {
 
 #[tokio::test(start_paused = true)]
 async fn makes_progress_with_slow_api() {
-    let (env, _lives) = cluster_allowing_operator_faults(42).await;
+    let (env, _operators) = cluster_allowing_operator_faults(42).await;
     let slow = OperatorFault::SlowApi { seconds: 60 };
     let written = inject_and_recover(&env, slow).await;
     assert!(!written.is_empty());
@@ -126,56 +137,61 @@ async fn standby_takes_over_after_crash() {
         OperatorFault::CrashBeforeWrite,
         OperatorFault::CrashAfterWrite,
     ] {
-        let (env, [leads, _stands_by]) = cluster_allowing_operator_faults(43).await;
+        let (env, [leader, _standby]) = cluster_allowing_operator_faults(43).await;
         inject_and_recover(&env, fault).await;
-        assert!(leads.crash_injector.is_terminated(), "{fault:?}");
+        assert!(leader.crash_injector.is_terminated(), "{fault:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn standby_takes_over_after_lease_loss() {
-    let (env, [leads, stands_by]) = cluster_allowing_operator_faults(44).await;
+    let (env, [leader, standby]) = cluster_allowing_operator_faults(44).await;
     inject_and_recover(&env, OperatorFault::LoseLease).await;
     let is_leading = |process: &OperatorProcess| process.metrics.leading.get() == 1;
-    assert!(!leads.crash_injector.is_terminated() && !is_leading(&leads) && is_leading(&stands_by));
+    assert!(!leader.crash_injector.is_terminated() && !is_leading(&leader) && is_leading(&standby));
 }
 
 #[tokio::test(start_paused = true)]
 async fn fault_ends_when_another_cluster_needs_failover() {
-    let (env, _lives) = cluster_allowing_operator_faults(46).await;
+    let (env, _operators) = cluster_allowing_operator_faults(46).await;
     env.create_cluster("mall", "uid-of-mall", &json!({"replicas": 3}));
     let is_healthy = |env: &TestEnv| env.is_healthy("mall");
     env.wait_until("mall is Healthy", WAIT_TIMEOUT, is_healthy)
         .await;
     assert_idle(&env).await;
     request_fault(&env, "uid-of-shop", OperatorFault::FailApi { seconds: 120 });
-    let is_broken = |env: &TestEnv| reported_faults(env).active == [FAULT_ID];
-    env.wait_until("it begins", WAIT_TIMEOUT, is_broken).await;
-    let former = env.primary("mall").unwrap();
-    env.with_model("mall", |stage| stage.kill_mysqld(former));
+    let is_active = |env: &TestEnv| reported_faults(env).active == [FAULT_ID];
+    env.wait_until("the fault is active", WAIT_TIMEOUT, is_active)
+        .await;
+    let previous = env.primary("mall").unwrap();
+    env.with_model("mall", |model| model.kill_mysqld(previous));
     let is_refused = |env: &TestEnv| {
         let why = reported_faults(env).blocked_reason;
         why.is_some_and(|why| why.starts_with("MySQLCluster db/mall is "))
     };
-    let soon = Duration::from_secs(10);
-    env.wait_until("it says why it ends", soon, is_refused)
-        .await;
-    assert!(!is_broken(&env));
+    let timeout = Duration::from_secs(10);
+    env.wait_until(
+        "the operator reports why it aborted the fault",
+        timeout,
+        is_refused,
+    )
+    .await;
+    assert!(!is_active(&env));
     env.wait_until("mall recovers", WAIT_TIMEOUT / 2, is_healthy)
         .await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn ignores_unlisted_cluster_and_deletes_config_map_when_disabled() {
-    let (env, lives) = cluster_allowing_operator_faults(45).await;
+    let (env, operators) = cluster_allowing_operator_faults(45).await;
     request_fault(&env, "uid-of-mall", OperatorFault::CrashBeforeWrite);
     assert_idle(&env).await;
     assert!(reported_faults(&env).active.is_empty());
-    drop(lives);
+    drop(operators);
 
     env.simulation.lock().unwrap().operator_faults = "".parse().unwrap();
     let _next = OperatorProcess::start(&env, "operator-c", 0);
-    let gone = |env: &TestEnv| config_map_data(env).is_null();
-    env.wait_until("the ConfigMap is gone", WAIT_TIMEOUT, gone)
+    let is_deleted = |env: &TestEnv| config_map_data(env).is_null();
+    env.wait_until("the ConfigMap is deleted", WAIT_TIMEOUT, is_deleted)
         .await;
 }

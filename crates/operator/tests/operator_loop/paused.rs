@@ -17,15 +17,15 @@ fn selected_cluster(env: &TestEnv) -> Value {
 }
 
 fn pvc_size(env: &TestEnv) -> Value {
-    let claim = get(env, "persistentvolumeclaims", "data-shop-0-0");
-    claim["spec"]["resources"]["requests"]["storage"].clone()
+    let pvc = get(env, "persistentvolumeclaims", "data-shop-0-0");
+    pvc["spec"]["resources"]["requests"]["storage"].clone()
 }
 
-/// Everything that was written but for Secrets and what the cluster says of itself.
+/// All API writes except those to Secrets, MySQLClusters and Events.
 fn resource_writes(env: &TestEnv) -> Vec<String> {
-    let said = ["secrets", "mysqlclusters", "events"];
-    let is_work = |write: &String| !said.iter().any(|plural| write.contains(plural));
-    env.api.writes().into_iter().filter(is_work).collect()
+    let excluded = ["secrets", "mysqlclusters", "events"];
+    let is_included = |write: &String| !excluded.iter().any(|plural| write.contains(plural));
+    env.api.writes().into_iter().filter(is_included).collect()
 }
 
 #[tokio::test(start_paused = true)]
@@ -35,12 +35,12 @@ async fn paused_cluster_reconciles_only_secrets() {
     env.advance(SETTLE_TIME).await;
     update_spec(&env, &json!({"paused": true}));
     let is_paused = |env: &TestEnv| env.status("shop")["situation"] == "Paused";
-    env.wait_until("it is paused", WAIT_TIMEOUT, is_paused)
+    env.wait_until("the cluster is Paused", WAIT_TIMEOUT, is_paused)
         .await;
     let before = resource_writes(&env);
 
-    let elsewhere = json!({"spec": {"selector": {manifests::labels::CLUSTER: "another"}}});
-    env.apply_as("kubectl-edit", "services", "shop-primary", &elsewhere);
+    let patch = json!({"spec": {"selector": {manifests::labels::CLUSTER: "another"}}});
+    env.apply_as("kubectl-edit", "services", "shop-primary", &patch);
     update_spec(&env, &json!({"storage": {"size": "9Gi"}, "replicas": 1}));
     env.api.change("pods", "shop-1", |pod| {
         let labels = pod["metadata"]["labels"].as_object_mut().unwrap();
@@ -48,8 +48,8 @@ async fn paused_cluster_reconciles_only_secrets() {
     });
     env.api.delete("poddisruptionbudgets", "shop");
     env.api.delete("secrets", "shop-tls-0");
-    let certified = |env: &TestEnv| !get(env, "secrets", "shop-tls-0").is_null();
-    env.wait_until("it has a certificate", WAIT_TIMEOUT, certified)
+    let is_recreated = |env: &TestEnv| !get(env, "secrets", "shop-tls-0").is_null();
+    env.wait_until("the TLS Secret is recreated", WAIT_TIMEOUT, is_recreated)
         .await;
     env.advance(WAIT_TIMEOUT).await;
     assert_eq!(resource_writes(&env)[before.len()..], [] as [String; 0]);
@@ -61,9 +61,13 @@ async fn paused_cluster_reconciles_only_secrets() {
     assert_eq!(reconciled["reason"], "Paused", "{reconciled}");
 
     update_spec(&env, &json!({"paused": false}));
-    let is_back = |env: &TestEnv| selected_cluster(env) == "shop" && pvc_size(env) == "9Gi";
-    env.wait_until("all is as wanted again", WAIT_TIMEOUT, is_back)
-        .await;
+    let is_reconciled = |env: &TestEnv| selected_cluster(env) == "shop" && pvc_size(env) == "9Gi";
+    env.wait_until(
+        "the Service and PVC match the spec",
+        WAIT_TIMEOUT,
+        is_reconciled,
+    )
+    .await;
     assert_idle(&env).await;
 }
 
@@ -80,6 +84,8 @@ async fn cluster_created_paused_is_not_provisioned() {
     assert_eq!(resource_writes(&env), [] as [String; 0]);
     assert_eq!(env.api.all("secrets"), [] as [Value; 0]);
     update_spec(&env, &json!({"paused": false}));
-    env.wait_until("it begins", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
 }

@@ -13,8 +13,8 @@ fn get_pvc(env: &TestEnv) -> Option<Value> {
 }
 
 fn set_pvc_phase(env: &TestEnv, phase: &str) {
-    env.api.change("persistentvolumeclaims", PVC_NAME, |claim| {
-        claim["status"]["phase"] = phase.into();
+    env.api.change("persistentvolumeclaims", PVC_NAME, |pvc| {
+        pvc["status"]["phase"] = phase.into();
     });
 }
 
@@ -25,12 +25,12 @@ fn status_message_contains(env: &TestEnv, words: &str) -> bool {
         .is_some_and(|why| why.contains(words))
 }
 
-/// As whoever makes volumes tells it.
-fn emit_provisioning_failure(env: &TestEnv, about: &Value, message: &str) {
+/// Emits the Event that a volume provisioner emits when it fails to provision a PVC.
+fn emit_provisioning_failure(env: &TestEnv, pvc_uid: &Value, message: &str) {
     let event = json!({
         "apiVersion": "v1", "kind": "Event",
         "metadata": {"name": message.replace(' ', "-"), "namespace": NAMESPACE},
-        "involvedObject": {"uid": about}, "lastTimestamp": "2026-01-01T00:00:00Z",
+        "involvedObject": {"uid": pvc_uid}, "lastTimestamp": "2026-01-01T00:00:00Z",
         "type": "Warning", "reason": "ProvisioningFailed", "message": message,
     });
     env.api.put("v1", "events", event);
@@ -39,30 +39,36 @@ fn emit_provisioning_failure(env: &TestEnv, about: &Value, message: &str) {
 #[tokio::test(start_paused = true)]
 async fn reports_provisioning_failure_until_pvc_is_bound() {
     let env = TestEnv::new(30, &[("shop", 1)]);
-    let mute = "shop-0".to_owned();
-    env.simulation.lock().unwrap().unresponsive.insert(mute);
+    let instance = "shop-0".to_owned();
+    env.simulation.lock().unwrap().unresponsive.insert(instance);
     let _process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 1}));
-    let there = |env: &TestEnv| get_pvc(env).is_some();
-    env.wait_until("there is a claim", WAIT_TIMEOUT, there)
+    let pvc_exists = |env: &TestEnv| get_pvc(env).is_some();
+    env.wait_until("the PVC exists", WAIT_TIMEOUT, pvc_exists)
         .await;
     set_pvc_phase(&env, "Pending");
     emit_provisioning_failure(&env, &"uid-of-another".into(), "nothing of ours");
     let uid = get_pvc(&env).unwrap()["metadata"]["uid"].clone();
     emit_provisioning_failure(&env, &uid, "no space left");
-    let said = format!(
+    let expected = format!(
         "shop-0 is not running. Cause: PVC {PVC_NAME} without a storage class is not bound: no space left"
     );
-    env.wait_until("it is said", WAIT_TIMEOUT, |env| {
-        status_message_contains(env, &said)
-    })
+    env.wait_until(
+        "status.why reports the provisioning failure",
+        WAIT_TIMEOUT,
+        |env| status_message_contains(env, &expected),
+    )
     .await;
     set_pvc_phase(&env, "Bound");
-    env.wait_until("it is over", WAIT_TIMEOUT, |env| {
-        !status_message_contains(env, "not bound")
-    })
+    env.wait_until(
+        "status.why no longer reports the unbound PVC",
+        WAIT_TIMEOUT,
+        |env| !status_message_contains(env, "not bound"),
+    )
     .await;
     env.simulation.lock().unwrap().unresponsive.clear();
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
 }

@@ -85,7 +85,8 @@ async fn annotation_adopts_recreated_objects() {
         let is_ready = |env: &TestEnv| {
             env.is_healthy("shop") && env.condition("shop", "Ready")["status"] == "True"
         };
-        env.wait_until("it is Ready", WAIT_TIMEOUT, is_ready).await;
+        env.wait_until("the cluster is Ready", WAIT_TIMEOUT, is_ready)
+            .await;
         assert_eq!(credentials(&env), before);
         let kinds = [
             "pods",
@@ -122,8 +123,12 @@ async fn annotation_adopts_recreated_archiver() {
         archiver["metadata"]["ownerReferences"][0]["uid"] == NEW_UID
             && !archiver["spec"].to_string().contains("uid-of-shop")
     };
-    env.wait_until("the archiver", WAIT_TIMEOUT, is_adopted)
-        .await;
+    env.wait_until(
+        "the archiver Deployment is adopted",
+        WAIT_TIMEOUT,
+        is_adopted,
+    )
+    .await;
 }
 
 fn create_rebuilt_pvc(env: &TestEnv) -> Value {
@@ -139,7 +144,7 @@ fn create_rebuilt_pvc(env: &TestEnv) -> Value {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_empty_database_beside_a_rebuilt_volume() {
+async fn does_not_bootstrap_when_a_rebuilt_pvc_exists() {
     let env = TestEnv::new(3, &[("shop", 1)]);
     create_rebuilt_pvc(&env);
     env.create_cluster("shop", NEW_UID, &json!({"replicas": 1}));

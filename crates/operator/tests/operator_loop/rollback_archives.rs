@@ -11,18 +11,20 @@ use crate::fake::test_env::TestEnv;
 const SECONDS_PER_DAY: u64 = 86_400;
 const SERVER_UUID: &str = "aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa";
 
-async fn healthy_cluster(seed: u64, keep: &str) -> (TestEnv, OperatorProcess) {
+async fn healthy_cluster(seed: u64, retention: &str) -> (TestEnv, OperatorProcess) {
     let env = TestEnv::new(seed, &[("shop", 3)]);
     let process = OperatorProcess::start(&env, "operator-a", 0);
-    let spec = json!({"replicas": 3, "rebuild": {"keepArchiveFor": keep}});
+    let spec = json!({"replicas": 3, "rebuild": {"keepArchiveFor": retention}});
     env.create_cluster("shop", "uid-of-shop", &spec);
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
     env.advance(SETTLE_TIME).await;
     (env, process)
 }
 
-/// So old by the clock of the machine, which is the operator's.
+/// An archive of the given age by the wall clock, which the operator uses for expiry.
 fn archive(number: u64, age_seconds: u64) -> wire::RollbackArchive {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     wire::RollbackArchive {
@@ -38,8 +40,8 @@ fn archive(number: u64, age_seconds: u64) -> wire::RollbackArchive {
 }
 
 fn set_archives(env: &TestEnv, archives: Vec<wire::RollbackArchive>) {
-    let mut ground = env.simulation.lock().unwrap();
-    ground.archives.insert("shop-1".to_owned(), archives);
+    let mut simulation = env.simulation.lock().unwrap();
+    simulation.archives.insert("shop-1".to_owned(), archives);
 }
 
 fn archives_in_status(env: &TestEnv) -> Value {
@@ -50,26 +52,26 @@ fn archives_in_status(env: &TestEnv) -> Value {
 async fn reports_archive_once_without_further_writes() {
     let (env, process) = healthy_cluster(11, "30d").await;
     set_archives(&env, vec![archive(7, SECONDS_PER_DAY)]);
-    env.wait_until("it is in the status", WAIT_TIMEOUT, |env| {
+    env.wait_until("the status lists the archive", WAIT_TIMEOUT, |env| {
         archives_in_status(env)["count"] == 1
     })
     .await;
     assert_idle(&env).await;
-    let told = cluster_event_messages(&env, "TailKept");
-    let [note] = told.as_slice() else {
-        panic!("{told:?}")
+    let messages = cluster_event_messages(&env, "TailKept");
+    let [note] = messages.as_slice() else {
+        panic!("{messages:?}")
     };
-    let read =
+    let command =
         format!("kubectl katazuke rolled-back show shop shop-1 {SERVER_UUID}-7 --namespace ");
     assert!(
-        note.contains(&format!("{SERVER_UUID}:7")) && note.contains(&read),
+        note.contains(&format!("{SERVER_UUID}:7")) && note.contains(&command),
         "{note}"
     );
     let status = archives_in_status(&env);
     assert_eq!(status["newest"][0]["gtids"], format!("{SERVER_UUID}:7"));
     assert_eq!(status["newest"][0]["reason"], "Trim");
 
-    // Another leader tells nothing of it, and a silent agent is no news either.
+    // Neither a new leader nor an unresponsive agent causes another Event.
     drop(process);
     let next = OperatorProcess::start(&env, "operator-b", 0);
     env.advance(SETTLE_TIME + SETTLE_TIME).await;
@@ -81,7 +83,7 @@ async fn reports_archive_once_without_further_writes() {
         .unresponsive
         .insert("shop-1".to_owned());
     let _third = OperatorProcess::start(&env, "operator-c", 0);
-    env.wait_until("it is not Healthy", WAIT_TIMEOUT, |env| {
+    env.wait_until("the cluster is not Healthy", WAIT_TIMEOUT, |env| {
         !env.is_healthy("shop")
     })
     .await;
@@ -104,22 +106,24 @@ async fn deletes_expired_archives_and_emits_events() {
             archive(3, SECONDS_PER_DAY),
         ],
     );
-    env.wait_until("two of them are gone", WAIT_TIMEOUT, |env| {
-        archives_in_status(env)["count"] == 1
-    })
+    env.wait_until(
+        "the two expired archives are deleted",
+        WAIT_TIMEOUT,
+        |env| archives_in_status(env)["count"] == 1,
+    )
     .await;
     assert_idle(&env).await;
     assert_eq!(
         archives_in_status(&env)["newest"][0]["name"],
         format!("{SERVER_UUID}-3")
     );
-    let told = cluster_event_messages(&env, "TailDropped");
-    assert_eq!(told.len(), 2, "{told:?}");
-    for (note, number) in told.iter().zip([1, 2]) {
-        let what = format!(
+    let messages = cluster_event_messages(&env, "TailDropped");
+    assert_eq!(messages.len(), 2, "{messages:?}");
+    for (note, number) in messages.iter().zip([1, 2]) {
+        let expected = format!(
             "Archive {SERVER_UUID}-{number} of rolled-back transactions {SERVER_UUID}:{number} was deleted"
         );
-        assert!(note.contains(&what), "{note}");
+        assert!(note.contains(&expected), "{note}");
     }
 }
 
@@ -127,23 +131,25 @@ async fn deletes_expired_archives_and_emits_events() {
 async fn zero_retention_keeps_archives_forever() {
     let (env, _process) = healthy_cluster(13, "0d").await;
     set_archives(&env, vec![archive(1, 9_000 * SECONDS_PER_DAY)]);
-    env.wait_until("it is in the status", WAIT_TIMEOUT, |env| {
+    env.wait_until("the status lists the archive", WAIT_TIMEOUT, |env| {
         archives_in_status(env)["count"] == 1
     })
     .await;
     assert_idle(&env).await;
     assert_eq!(archives_in_status(&env)["count"], 1);
 
-    // Dropped by hand.
+    // A user deletes the archive.
     set_archives(&env, Vec::new());
-    env.wait_until("it is gone from the status", WAIT_TIMEOUT, |env| {
-        archives_in_status(env).is_null()
-    })
+    env.wait_until(
+        "the status no longer lists the archive",
+        WAIT_TIMEOUT,
+        |env| archives_in_status(env).is_null(),
+    )
     .await;
     env.advance(SETTLE_TIME).await;
-    let told = cluster_event_messages(&env, "TailDropped");
+    let messages = cluster_event_messages(&env, "TailDropped");
     assert!(
-        told.len() == 1 && told[0].contains("deleted manually"),
-        "{told:?}"
+        messages.len() == 1 && messages[0].contains("deleted manually"),
+        "{messages:?}"
     );
 }

@@ -12,7 +12,7 @@ use crate::fake::test_env::{NAMESPACE, TestEnv};
 use fake_api::store::ObjectKey;
 use sim::SimulatedCluster;
 
-/// Far less than the pause between two looks at what nobody changed.
+/// Much shorter than the resync interval, so only a watch event can trigger the repair in time.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(5);
 
 fn get(env: &TestEnv, plural: &str, name: &str) -> Value {
@@ -28,13 +28,13 @@ fn remove_owner(object: &mut Value) {
     metadata.remove("ownerReferences");
 }
 
-/// Somebody merges by kubectl, and from then on holds what he set.
+/// Simulates `kubectl patch`, whose field manager then owns the changed fields.
 fn patch(env: &TestEnv, name: &str, change: impl FnOnce(&mut Value)) {
     env.api.with_store(|store| {
-        let place = store.find("secrets", name).cloned().unwrap();
-        let mut object = store.get(&place).cloned().unwrap();
+        let key = store.find("secrets", name).cloned().unwrap();
+        let mut object = store.get(&key).cloned().unwrap();
         change(&mut object);
-        store.update(&place, object, "kubectl-patch").unwrap();
+        store.update(&key, object, "kubectl-patch").unwrap();
     });
 }
 
@@ -44,16 +44,20 @@ fn has_event(env: &TestEnv, reason: &str, words: &[&str]) -> bool {
         .any(|note| words.iter().all(|word| note.contains(word)))
 }
 
-/// Deletes a Pod, and waits until the next one is heard and all is well.
+/// Deletes a Pod, and waits until it is recreated and the cluster is Healthy.
 async fn restart(env: &TestEnv, pod: &str) {
-    let former = get(env, "pods", pod)["metadata"]["uid"].clone();
+    let previous = get(env, "pods", pod)["metadata"]["uid"].clone();
     env.api.delete("pods", pod);
-    let is_back = |env: &TestEnv| {
+    let is_recreated = |env: &TestEnv| {
         let uid = get(env, "pods", pod)["metadata"]["uid"].clone();
-        !uid.is_null() && uid != former && env.is_healthy("shop")
+        !uid.is_null() && uid != previous && env.is_healthy("shop")
     };
-    env.wait_until(&format!("{pod} is heard again"), WAIT_TIMEOUT, is_back)
-        .await;
+    env.wait_until(
+        &format!("{pod} is recreated and its agent is connected"),
+        WAIT_TIMEOUT,
+        is_recreated,
+    )
+    .await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -72,16 +76,17 @@ async fn restores_owner_references_and_reconnects_to_agents() {
         ("secrets", "shop-app"),
         ("pods", "shop-2"),
     ] {
-        let back = |env: &TestEnv| owner(env, plural, name) == "uid-of-shop";
-        env.wait_until(name, REPAIR_TIMEOUT, back).await;
+        let is_restored = |env: &TestEnv| owner(env, plural, name) == "uid-of-shop";
+        env.wait_until(name, REPAIR_TIMEOUT, is_restored).await;
     }
     let words = ["Secret shop-ca", ".metadata.ownerReferences"];
-    let said = |env: &TestEnv| has_event(env, "FieldPutBack", &words);
-    env.wait_until("the report", WAIT_TIMEOUT, said).await;
+    let is_reported = |env: &TestEnv| has_event(env, "FieldPutBack", &words);
+    env.wait_until("a FieldPutBack Event", WAIT_TIMEOUT, is_reported)
+        .await;
     assert_idle(&env).await;
     env.api.delete("mysqlclusters", "shop");
-    let gone = |env: &TestEnv| env.api.all("secrets").is_empty();
-    env.wait_until("no Secret is left over", WAIT_TIMEOUT, gone)
+    let are_deleted = |env: &TestEnv| env.api.all("secrets").is_empty();
+    env.wait_until("all Secrets are deleted", WAIT_TIMEOUT, are_deleted)
         .await;
 }
 
@@ -101,10 +106,10 @@ async fn reconnects_to_agents_when_ca_has_another_owner() {
     assert_eq!(env.condition("shop", "Reconciled")["reason"], "NameTaken");
 }
 
-/// `kubectl delete --cascade=orphan`, as Kubernetes does it: marked, everything without
-/// its owner, gone.
+/// Simulates `kubectl delete --cascade=orphan`: marks the cluster as terminating, removes the owner
+/// references of its dependents, then removes the finalizer.
 async fn delete_with_orphan_policy(env: &TestEnv) {
-    // Whoever writes while nobody records a primary is not what this is about.
+    // Client writes while there is no HA record are outside the scope of these tests.
     env.with_model("shop", SimulatedCluster::stop_writing);
     env.api.change("mysqlclusters", "shop", |shop| {
         shop["metadata"]["finalizers"] = json!(["orphan"]);
@@ -117,9 +122,9 @@ async fn delete_with_orphan_policy(env: &TestEnv) {
             .filter(|(_, object)| owned(object))
             .map(|(p, o)| (p.clone(), o.clone()))
             .collect();
-        for (place, mut object) in all {
+        for (key, mut object) in all {
             remove_owner(&mut object);
-            store.update(&place, object, "kube-controller-manager");
+            store.update(&key, object, "kube-controller-manager");
         }
     });
     env.advance(SETTLE_TIME).await;
@@ -127,12 +132,16 @@ async fn delete_with_orphan_policy(env: &TestEnv) {
         shop["metadata"]["finalizers"] = json!([]);
     });
     env.advance(SETTLE_TIME).await;
-    assert_eq!(env.api.all("pods").len(), 3, "orphans are left alone");
+    assert_eq!(
+        env.api.all("pods").len(),
+        3,
+        "orphaned Pods must not be deleted"
+    );
 }
 
 fn create_adopting_cluster(env: &TestEnv) {
-    let adopts = json!({"replicas": 3, "adopt": {"clusterUid": "uid-of-shop"}});
-    env.create_cluster("shop", "uid-of-the-second", &adopts);
+    let spec = json!({"replicas": 3, "adopt": {"clusterUid": "uid-of-shop"}});
+    env.create_cluster("shop", "uid-of-the-second", &spec);
 }
 
 #[tokio::test(start_paused = true)]
@@ -144,8 +153,10 @@ async fn keeps_orphaned_pod_with_terminating_pvc() {
     env.api.delete("persistentvolumeclaims", "data-shop-1-0");
     let pod = get(&env, "pods", "shop-1")["metadata"]["uid"].clone();
     create_adopting_cluster(&env);
-    let said = |env: &TestEnv| env.condition("shop", "Reconciled")["reason"] == "ClaimDeleted";
-    env.wait_until("the report", WAIT_TIMEOUT, said).await;
+    let is_reported =
+        |env: &TestEnv| env.condition("shop", "Reconciled")["reason"] == "ClaimDeleted";
+    env.wait_until("reason ClaimDeleted", WAIT_TIMEOUT, is_reported)
+        .await;
     let message = env.condition("shop", "Reconciled")["message"].to_string();
     assert!(
         message.contains("its PVC data-shop-1-0 is terminating"),
@@ -163,7 +174,7 @@ async fn adopting_cluster_takes_over_orphaned_objects() {
     let password = get(&env, "secrets", "shop-app")["data"]["password"].clone();
     delete_with_orphan_policy(&env).await;
     create_adopting_cluster(&env);
-    env.wait_until("the heir is Healthy", WAIT_TIMEOUT, |env| {
+    env.wait_until("the adopting cluster is Healthy", WAIT_TIMEOUT, |env| {
         env.is_healthy("shop")
     })
     .await;
@@ -176,8 +187,8 @@ async fn adopting_cluster_takes_over_orphaned_objects() {
     ] {
         assert_eq!(owner(&env, plural, name), "uid-of-the-second", "{name}");
     }
-    let now = get(&env, "secrets", "shop-app")["data"]["password"].clone();
-    assert_eq!(now, password);
+    let after = get(&env, "secrets", "shop-app")["data"]["password"].clone();
+    assert_eq!(after, password);
 }
 
 #[tokio::test(start_paused = true)]
@@ -185,35 +196,40 @@ async fn restores_emptied_certificate_and_names_field_manager() {
     let env = TestEnv::new(43, &[("shop", 1)]);
     let _process = start_healthy_cluster(&env, "shop", 1).await;
     env.advance(SETTLE_TIME).await;
-    let is_whole = |name: &'static str| {
+    let has_all_keys = |name: &'static str| {
         move |env: &TestEnv| {
             let data = get(env, "secrets", name)["data"].clone();
             let has = |key: &str| data[key].as_str().is_some_and(|value| !value.is_empty());
             has("tls.crt") && has("tls.key") && has("ca.crt")
         }
     };
-    let authority = get(&env, "secrets", "shop-ca")["data"].clone();
+    let ca_data = get(&env, "secrets", "shop-ca")["data"].clone();
     for name in ["shop-tls-0", "shop-ca"] {
         patch(&env, name, |secret| {
             secret["data"] = json!({"tls.crt": "", "tls.key": ""});
         });
-        env.wait_until(name, REPAIR_TIMEOUT, is_whole(name)).await;
+        env.wait_until(name, REPAIR_TIMEOUT, has_all_keys(name))
+            .await;
     }
-    assert_eq!(get(&env, "secrets", "shop-ca")["data"], authority);
+    assert_eq!(get(&env, "secrets", "shop-ca")["data"], ca_data);
     for (reason, words) in [
         ("FieldTaken", ["shop-tls-0", "kubectl-patch"]),
         ("FieldPutBack", ["shop-ca", ".data.tls.key"]),
     ] {
-        let said = |env: &TestEnv| has_event(env, reason, &words);
-        env.wait_until(reason, WAIT_TIMEOUT, said).await;
+        let is_reported = |env: &TestEnv| has_event(env, reason, &words);
+        env.wait_until(reason, WAIT_TIMEOUT, is_reported).await;
     }
     assert_idle(&env).await;
     assert_eq!(env.condition("shop", "FieldConflict")["status"], "False");
-    // However often it was written within this minute.
+    // The update rate limit does not delay recreating a deleted Secret.
     for _ in 0..9 {
         env.api.delete("secrets", "shop-tls-0");
-        env.wait_until("it is made again", REPAIR_TIMEOUT, is_whole("shop-tls-0"))
-            .await;
+        env.wait_until(
+            "the TLS Secret is recreated",
+            REPAIR_TIMEOUT,
+            has_all_keys("shop-tls-0"),
+        )
+        .await;
     }
 }
 
@@ -223,30 +239,39 @@ async fn restores_application_secret_or_reports_missing_keys() {
     let process = start_healthy_cluster(&env, "shop", 1).await;
     let data = |env: &TestEnv| get(env, "secrets", "shop-app")["data"].clone();
     let before = data(&env);
-    let empty = |env: &TestEnv| {
+    let remove_data = |env: &TestEnv| {
         patch(env, "shop-app", |secret| {
             secret.as_object_mut().unwrap().remove("data");
         });
     };
-    empty(&env);
-    let back = |env: &TestEnv| data(env) == before;
-    env.wait_until("all is back", REPAIR_TIMEOUT, back).await;
-    // Who did not see it before does not know the password, and makes none up.
+    remove_data(&env);
+    let is_restored = |env: &TestEnv| data(env) == before;
+    env.wait_until(
+        "the application Secret is restored",
+        REPAIR_TIMEOUT,
+        is_restored,
+    )
+    .await;
+    // A new leader has never seen the password and must not generate another.
     drop(process);
-    empty(&env);
+    remove_data(&env);
     let _next = OperatorProcess::start(&env, "operator-b", 0);
-    let said = |env: &TestEnv| env.condition("shop", "Reconciled")["message"].clone();
-    let names = |env: &TestEnv| {
-        let said = said(env);
-        let said = said.as_str().unwrap_or_default();
-        said.contains("Secret shop-app is missing keys (user, password, database)")
+    let reconciled_message = |env: &TestEnv| env.condition("shop", "Reconciled")["message"].clone();
+    let names_missing_keys = |env: &TestEnv| {
+        let message = reconciled_message(env);
+        let message = message.as_str().unwrap_or_default();
+        message.contains("Secret shop-app is missing keys (user, password, database)")
     };
-    env.wait_until("the keys are named", WAIT_TIMEOUT, names)
-        .await;
-    let now = data(&env);
-    assert_eq!(now["host"], before["host"]);
-    assert_eq!(now["password"], Value::Null);
-    assert_eq!(now["uri"], Value::Null);
+    env.wait_until(
+        "condition Reconciled names the missing keys",
+        WAIT_TIMEOUT,
+        names_missing_keys,
+    )
+    .await;
+    let after = data(&env);
+    assert_eq!(after["host"], before["host"]);
+    assert_eq!(after["password"], Value::Null);
+    assert_eq!(after["uri"], Value::Null);
 }
 
 #[tokio::test(start_paused = true)]
@@ -254,13 +279,14 @@ async fn replaced_ca_emits_event() {
     let env = TestEnv::new(47, &[("shop", 1)]);
     let process = start_healthy_cluster(&env, "shop", 1).await;
     env.advance(SETTLE_TIME).await;
-    // Nobody who saw it before is left.
+    // Stop the operator so that no process has a cached copy of the CA.
     drop(process);
     patch(&env, "shop-ca", |secret| {
         secret["data"] = json!({"tls.crt": "", "tls.key": ""});
     });
     let _next = OperatorProcess::start(&env, "operator-b", 0);
     let words = ["Secret shop-app", "must reload it"];
-    let said = |env: &TestEnv| has_event(env, "CertificateRenewed", &words);
-    env.wait_until("the report", WAIT_TIMEOUT, said).await;
+    let is_reported = |env: &TestEnv| has_event(env, "CertificateRenewed", &words);
+    env.wait_until("a CertificateRenewed Event", WAIT_TIMEOUT, is_reported)
+        .await;
 }

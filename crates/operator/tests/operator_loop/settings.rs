@@ -18,7 +18,7 @@ fn configure(env: &TestEnv, settings: &Value) {
     });
 }
 
-/// Neither instance is on a Pod that was there before.
+/// Whether both Pods have been recreated and the cluster is Healthy.
 fn both_pods_replaced(env: &TestEnv, before: &[Value]) -> bool {
     let now = uids(env, "pods");
     now.len() == 2 && now.iter().all(|uid| !before.contains(uid)) && env.is_healthy("shop")
@@ -41,15 +41,23 @@ async fn only_valid_config_triggers_rollout() {
         &env,
         &json!({"config": {"max_conections": "50"}, "resources": resources}),
     );
-    env.wait_until("the typo is said", WAIT_TIMEOUT, is_config_rejected)
-        .await;
+    env.wait_until(
+        "the misspelled variable is reported",
+        WAIT_TIMEOUT,
+        is_config_rejected,
+    )
+    .await;
     assert_idle(&env).await;
     assert_eq!(uids(&env, "pods"), pods);
 
     configure(&env, &json!({"back_log": "50"}));
-    let is_new = |env: &TestEnv| both_pods_replaced(env, &pods);
-    env.wait_until("all have the new one", WAIT_TIMEOUT * 2, is_new)
-        .await;
+    let are_replaced = |env: &TestEnv| both_pods_replaced(env, &pods);
+    env.wait_until(
+        "both Pods are recreated with the new config",
+        WAIT_TIMEOUT * 2,
+        are_replaced,
+    )
+    .await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -73,27 +81,35 @@ async fn table_encryption_is_refused_before_any_restart() {
     assert!(env.is_healthy("shop"));
 }
 
-/// Nobody is there to be asked once more; what mysqld said holds.
+/// No mysqld can validate the config while the cluster is offline, so the earlier rejection stands.
 #[tokio::test(start_paused = true)]
 async fn config_stays_rejected_while_offline() {
     let env = TestEnv::new(51, &[("shop", 2)]);
     let _process = start_healthy_cluster(&env, "shop", 2).await;
     configure(&env, &json!({"max_conections": "50"}));
-    env.wait_until("the typo is said", WAIT_TIMEOUT, is_config_rejected)
-        .await;
+    env.wait_until(
+        "the misspelled variable is reported",
+        WAIT_TIMEOUT,
+        is_config_rejected,
+    )
+    .await;
     for offline in [true, false] {
         env.api.change("mysqlclusters", "shop", |shop| {
             shop["spec"]["offline"] = json!(offline);
         });
-        let is_so = |env: &TestEnv| {
+        let is_in_state = |env: &TestEnv| {
             if offline {
                 uids(env, "pods").is_empty()
             } else {
                 env.is_healthy("shop")
             }
         };
-        env.wait_until("offline, and back", WAIT_TIMEOUT, is_so)
-            .await;
+        env.wait_until(
+            "the cluster follows spec.offline",
+            WAIT_TIMEOUT,
+            is_in_state,
+        )
+        .await;
         env.advance(SETTLE_TIME).await;
         let map = env.api.get("configmaps", NAMESPACE, "shop-config");
         let data = map.unwrap()["data"].to_string();
@@ -102,17 +118,21 @@ async fn config_stays_rejected_while_offline() {
     }
 }
 
-/// Longer than an agent is waited for.
+/// Longer than the operator waits for an agent to respond.
 const AGENT_OUTAGE_DURATION: Duration = Duration::from_secs(7);
 
-/// It has no links to any agent yet, and nobody told it what mysqld said.
+/// The new leader has no agent connections yet and does not know the earlier validation result.
 #[tokio::test(start_paused = true)]
 async fn config_stays_rejected_after_leader_change() {
     let env = TestEnv::new(52, &[("shop", 2)]);
     let process = start_healthy_cluster(&env, "shop", 2).await;
     configure(&env, &json!({"max_conections": "50"}));
-    env.wait_until("the typo is said", WAIT_TIMEOUT, is_config_rejected)
-        .await;
+    env.wait_until(
+        "the misspelled variable is reported",
+        WAIT_TIMEOUT,
+        is_config_rejected,
+    )
+    .await;
     let pods = uids(&env, "pods");
     drop(process);
     let all = ["shop-0", "shop-1"].map(str::to_owned);
@@ -125,7 +145,7 @@ async fn config_stays_rejected_after_leader_change() {
     assert!(env.is_healthy("shop") && is_config_rejected(&env));
 }
 
-/// A digest instead of a tag, as policies that verify images write it.
+/// Adds a digest to each Pod's image, as an image verification admission policy does.
 pub(crate) fn rewrite_images_to_digests(env: &TestEnv) {
     env.api.with_store(|store| {
         store.admission = Some(|plural, object| {
@@ -133,9 +153,9 @@ pub(crate) fn rewrite_images_to_digests(env: &TestEnv) {
                 return;
             }
             let image = &mut object["spec"]["containers"][0]["image"];
-            let there = image.as_str().unwrap_or_default().to_owned();
-            if !there.contains('@') {
-                *image = json!(format!("mirror/{there}@sha256:1f"));
+            let current = image.as_str().unwrap_or_default().to_owned();
+            if !current.contains('@') {
+                *image = json!(format!("mirror/{current}@sha256:1f"));
             }
         });
     });
@@ -148,23 +168,35 @@ async fn validates_config_when_admission_rewrites_images() {
     let _process = start_healthy_cluster(&env, "shop", 2).await;
     env.advance(SETTLE_TIME).await;
     let pods = uids(&env, "pods");
-    // Right, and before any instance has it, wrong.
+    // Set a valid config, then an invalid one before the rollout completes.
     configure(&env, &json!({"back_log": "50"}));
-    let is_taken = |env: &TestEnv| {
+    let is_accepted = |env: &TestEnv| {
         let map = env.api.get("configmaps", NAMESPACE, "shop-config");
         map.unwrap()["data"].to_string().contains("back_log")
     };
-    env.wait_until("the first is taken", WAIT_TIMEOUT, is_taken)
-        .await;
+    env.wait_until(
+        "the ConfigMap has the valid config",
+        WAIT_TIMEOUT,
+        is_accepted,
+    )
+    .await;
     configure(&env, &json!({"max_conections": "50"}));
-    env.wait_until("the typo is said", WAIT_TIMEOUT, is_config_rejected)
-        .await;
+    env.wait_until(
+        "the misspelled variable is reported",
+        WAIT_TIMEOUT,
+        is_config_rejected,
+    )
+    .await;
     env.advance(WAIT_TIMEOUT).await;
-    assert!(env.is_healthy("shop") && is_config_rejected(&env) && is_taken(&env));
+    assert!(env.is_healthy("shop") && is_config_rejected(&env) && is_accepted(&env));
     configure(&env, &json!({"back_log": "50"}));
-    let have_it = |env: &TestEnv| both_pods_replaced(env, &pods);
-    env.wait_until("all have the first", WAIT_TIMEOUT * 2, have_it)
-        .await;
+    let are_replaced = |env: &TestEnv| both_pods_replaced(env, &pods);
+    env.wait_until(
+        "both Pods are recreated with the valid config",
+        WAIT_TIMEOUT * 2,
+        are_replaced,
+    )
+    .await;
     assert_idle(&env).await;
 }
 
@@ -175,7 +207,7 @@ async fn unvalidated_config_emits_event() {
     env.api.change("mysqlclusters", "shop", |shop| {
         shop["spec"]["offline"] = json!(true);
     });
-    env.wait_until("no Pod is left", WAIT_TIMEOUT, |env| {
+    env.wait_until("all Pods are deleted", WAIT_TIMEOUT, |env| {
         uids(env, "pods").is_empty()
     })
     .await;
@@ -184,7 +216,7 @@ async fn unvalidated_config_emits_event() {
     assert_eq!(event_messages(&env, "SettingsNotTried").len(), 1);
 }
 
-/// Whoever is restarted reads what is there, and would never be restarted again.
+/// A Pod recreated before the ConfigMap update would read the old config but count as up to date.
 #[tokio::test(start_paused = true)]
 async fn rollout_waits_for_config_map_update() {
     let env = TestEnv::new(55, &[("shop", 2)]);
@@ -195,20 +227,32 @@ async fn rollout_waits_for_config_map_update() {
         (call.is_write() && call.name == "shop-config").then_some(Fault::Reject(403))
     })));
     configure(&env, &json!({"back_log": "50"}));
-    env.wait_until("why says that they wait", WAIT_TIMEOUT, is_config_pending)
-        .await;
+    env.wait_until(
+        "status.why reports the pending ConfigMap update",
+        WAIT_TIMEOUT,
+        is_config_pending,
+    )
+    .await;
     env.advance(IDLE_PERIOD).await;
     assert_eq!(uids(&env, "pods"), pods);
     drop(process);
     let _next = OperatorProcess::start(&env, "operator-b", 1);
     env.advance(IDLE_PERIOD).await;
-    assert_eq!(uids(&env, "pods"), pods, "another leader knows no more");
+    assert_eq!(
+        uids(&env, "pods"),
+        pods,
+        "a new leader must not start the rollout either"
+    );
     assert!(is_config_pending(&env));
 
     env.api.set_faults(None);
-    let is_new = |env: &TestEnv| both_pods_replaced(env, &pods);
-    env.wait_until("all have the new one", WAIT_TIMEOUT * 2, is_new)
-        .await;
+    let are_replaced = |env: &TestEnv| both_pods_replaced(env, &pods);
+    env.wait_until(
+        "both Pods are recreated with the new config",
+        WAIT_TIMEOUT * 2,
+        are_replaced,
+    )
+    .await;
     assert_idle(&env).await;
     assert!(!is_config_pending(&env));
 }
@@ -224,20 +268,24 @@ async fn config_map_conflict_blocks_rollout_across_leaders() {
     let process = start_healthy_cluster(&env, "shop", 2).await;
     env.advance(SETTLE_TIME).await;
     let pods = uids(&env, "pods");
-    // Another text while nothing else is wanted: whoever has the mark of the spec keeps it.
+    // Another field manager edits my.cnf. While the spec is unchanged, the config is not pending.
     let map = env.api.get("configmaps", NAMESPACE, "shop-config");
     let data = map.unwrap()["data"].clone();
-    let there = data["my.cnf"].as_str().unwrap();
-    let theirs = json!({"data": {"my.cnf": format!("{there}back_log = 20\n")}});
-    env.apply_as("argocd", "configmaps", "shop-config", &theirs);
+    let current = data["my.cnf"].as_str().unwrap();
+    let patch = json!({"data": {"my.cnf": format!("{current}back_log = 20\n")}});
+    env.apply_as("argocd", "configmaps", "shop-config", &patch);
     env.advance(SETTLE_TIME).await;
     drop(process);
     let _next = OperatorProcess::start(&env, "operator-b", 1);
     env.advance(WAIT_TIMEOUT).await;
     assert!(!is_config_pending(&env));
     configure(&env, &json!({"back_log": "50"}));
-    env.wait_until("why says that they wait", WAIT_TIMEOUT, is_config_pending)
-        .await;
+    env.wait_until(
+        "status.why reports the pending ConfigMap update",
+        WAIT_TIMEOUT,
+        is_config_pending,
+    )
+    .await;
     env.advance(IDLE_PERIOD).await;
     assert_eq!(uids(&env, "pods"), pods);
     assert!(!event_messages(&env, "FieldConflict").is_empty());
@@ -340,7 +388,7 @@ async fn follows_option_file_and_replaces_the_primary_without_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn warns_about_memory_and_names_an_oom_kill() {
+async fn reports_low_memory_limit_and_oom_kill() {
     let env = TestEnv::new(59, &[("shop", 1)]);
     let _process = OperatorProcess::start(&env, "operator-a", 0);
     let spec = json!({

@@ -24,7 +24,7 @@ async fn wait_until_healthy(env: &TestEnv) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_relabeled_cluster_is_left_to_its_new_shard_despite_a_stale_cache() {
+async fn former_shard_does_not_act_on_relabeled_cluster_despite_stale_cache() {
     let env = TestEnv::new(70, &[("shop", 3)]);
     let default = OperatorProcess::start(&env, "default", 0);
     let named = OperatorProcess::start_shard(&env, "named", 1, "a");
@@ -50,8 +50,12 @@ async fn a_relabeled_cluster_is_left_to_its_new_shard_despite_a_stale_cache() {
         .await;
     assert_eq!(connected(), [3, 3], "the default shard's cache is stale");
     wait_until_healthy(&env).await;
-    env.wait_until("handover", WAIT_TIMEOUT, |_| connected() == [0, 3])
-        .await;
+    env.wait_until(
+        "only the new shard is connected to the agents",
+        WAIT_TIMEOUT,
+        |_| connected() == [0, 3],
+    )
+    .await;
 
     let mut calls = default.crash_injector.calls().split_off(calls_before);
     let is_read = |call: &str| call.starts_with("GET") || call.starts_with("WATCH");
@@ -68,7 +72,7 @@ async fn reports_a_cluster_whose_shard_has_no_leader() {
     wait_until_healthy(&env).await;
     set_shard(&env, "b");
     let is_reported = |env: &TestEnv| env.condition("shop", "Ready")["reason"] == "ShardInactive";
-    env.wait_until("report", Duration::from_secs(41), is_reported)
+    env.wait_until("reason ShardInactive", Duration::from_secs(41), is_reported)
         .await;
     assert_eq!(default.metrics.inactive_shards.get(), 1);
 

@@ -13,20 +13,21 @@ use crate::fake::test_env::{NAMESPACE, TestEnv};
 const WAIT_TIMEOUT: Duration = Duration::from_mins(2);
 const API_LAG: Duration = Duration::from_secs(30);
 
-/// Made, deleted with its volumes kept, and made again under the same name.
+/// Creates a cluster, deletes it under the given deletion policy, and recreates it with the same
+/// name.
 async fn recreated_cluster(seed: u64, policy: &str) -> TestEnv {
     let env = TestEnv::new(seed, &[("shop", 1)]);
     let process = OperatorProcess::start(&env, "operator-a", 0);
     let spec = json!({"replicas": 1, "deletion": {"policy": policy}});
     env.create_cluster("shop", "uid-of-the-first", &spec);
-    env.wait_until("the first is Healthy", WAIT_TIMEOUT, |env| {
+    env.wait_until("the first cluster is Healthy", WAIT_TIMEOUT, |env| {
         env.is_healthy("shop")
     })
     .await;
     env.advance(Duration::from_secs(10)).await;
     env.delete_foreground("shop");
-    let gone = |env: &TestEnv| env.api.get("mysqlclusters", NAMESPACE, "shop").is_none();
-    env.wait_until("the first is gone", WAIT_TIMEOUT, gone)
+    let is_deleted = |env: &TestEnv| env.api.get("mysqlclusters", NAMESPACE, "shop").is_none();
+    env.wait_until("the first cluster is deleted", WAIT_TIMEOUT, is_deleted)
         .await;
     drop(process);
     let spec = json!({"replicas": 1, "deletion": {"policy": "Retain"}});
@@ -38,8 +39,8 @@ async fn recreated_cluster(seed: u64, policy: &str) -> TestEnv {
 async fn stale_deletion_does_not_affect_recreated_cluster() {
     for seed in 0..3 {
         let env = recreated_cluster(seed, "Retain").await;
-        let claims = uids(&env, "persistentvolumeclaims");
-        assert_eq!(claims.len(), 1);
+        let pvcs = uids(&env, "persistentvolumeclaims");
+        assert_eq!(pvcs.len(), 1);
         let delay = API_LAG * u32::try_from(seed + 1).unwrap() / 3;
         env.api.set_lag(
             1,
@@ -49,14 +50,18 @@ async fn stale_deletion_does_not_affect_recreated_cluster() {
             },
         );
         let before = env.deleted();
-        let _late = OperatorProcess::start(&env, "operator-b", 1);
-        let delay = |env: &TestEnv| env.status("shop")["situation"] == "StatusBehind";
-        env.wait_until("it sees what it must not use", WAIT_TIMEOUT, delay)
-            .await;
+        let _lagging = OperatorProcess::start(&env, "operator-b", 1);
+        let is_status_behind = |env: &TestEnv| env.status("shop")["situation"] == "StatusBehind";
+        env.wait_until(
+            "the situation is StatusBehind",
+            WAIT_TIMEOUT,
+            is_status_behind,
+        )
+        .await;
         env.advance(API_LAG).await;
-        assert_eq!(uids(&env, "persistentvolumeclaims"), claims);
-        assert!(env.with_model("shop", |stage| {
-            stage.has_data(katazuke_core::Ordinal(0), 0)
+        assert_eq!(uids(&env, "persistentvolumeclaims"), pvcs);
+        assert!(env.with_model("shop", |model| {
+            model.has_data(katazuke_core::Ordinal(0), 0)
         }));
         assert_eq!(env.deleted()[before.len()..], [] as [String; 0]);
         assert_eq!(env.violation(), None);
@@ -74,8 +79,8 @@ async fn provisions_recreated_cluster_despite_stale_lists() {
         },
     );
     let before = env.deleted();
-    let _late = OperatorProcess::start(&env, "operator-b", 1);
-    env.wait_until("the second is Healthy", WAIT_TIMEOUT, |env| {
+    let _lagging = OperatorProcess::start(&env, "operator-b", 1);
+    env.wait_until("the second cluster is Healthy", WAIT_TIMEOUT, |env| {
         env.is_healthy("shop")
     })
     .await;
@@ -88,8 +93,10 @@ async fn rollout_deletes_each_pod_once_despite_stale_cache() {
     let env = TestEnv::new(5, &[("shop", 3)]);
     let _process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 3}));
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
     env.api.set_lag(
         0,
         Lag {
@@ -102,11 +109,11 @@ async fn rollout_deletes_each_pod_once_despite_stale_cache() {
     env.api.change("mysqlclusters", "shop", |shop| {
         shop["spec"]["config"] = json!({"back_log": "321"});
     });
-    let rolled = |env: &TestEnv| {
+    let is_rolled_out = |env: &TestEnv| {
         let now = uids(env, "pods");
         env.is_healthy("shop") && now.len() == 3 && now.iter().all(|uid| !before.contains(uid))
     };
-    env.wait_until("all are restarted", WAIT_TIMEOUT * 4, rolled)
+    env.wait_until("all Pods are recreated", WAIT_TIMEOUT * 4, is_rolled_out)
         .await;
     env.advance(API_LAG).await;
     let mut deleted = env.deleted();
@@ -114,15 +121,17 @@ async fn rollout_deletes_each_pod_once_despite_stale_cache() {
     assert_eq!(deleted, ["pods/shop-0", "pods/shop-1", "pods/shop-2"]);
 }
 
-/// Its view is from before a switchover, and gets no newer while it leads: what it
-/// writes for that it writes once, and not again at every pass.
+/// The new leader's cache shows the state before a switchover and does not catch up. It must not
+/// repeat the resulting writes in every pass.
 #[tokio::test(start_paused = true)]
 async fn leader_with_stale_cache_does_not_repeat_writes() {
     let env = TestEnv::new(5, &[("shop", 3)]);
     let process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 3}));
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
     env.advance(API_LAG * 4).await;
     let primary = env.status("shop")["primary"].clone();
     let to = if primary == "shop-1" { 2 } else { 1 };
@@ -130,7 +139,7 @@ async fn leader_with_stale_cache_does_not_repeat_writes() {
         shop["metadata"]["annotations"]["mysql.katazuke.dev/switchover"] =
             json!(format!("monday to={to}"));
     });
-    env.wait_until("it has handed over", WAIT_TIMEOUT, |env| {
+    env.wait_until("the switchover completes", WAIT_TIMEOUT, |env| {
         env.status("shop")["primary"] == format!("shop-{to}") && env.is_healthy("shop")
     })
     .await;
@@ -144,14 +153,14 @@ async fn leader_with_stale_cache_does_not_repeat_writes() {
         },
     );
     let before = env.api.writes_and_events().len();
-    let late = OperatorProcess::start(&env, "operator-b", 1);
+    let lagging = OperatorProcess::start(&env, "operator-b", 1);
     env.advance(API_LAG * 2).await;
     let written = env.api.writes_and_events()[before..].to_vec();
-    let leads = late.metrics.encode().contains("katazuke_leading 1");
-    assert!(leads, "{}", late.metrics.encode());
+    let is_leader = lagging.metrics.encode().contains("katazuke_leading 1");
+    assert!(is_leader, "{}", lagging.metrics.encode());
     let roles = |write: &&String| write.contains("katazuke/routing");
     let roles = written.iter().filter(roles).count();
-    // The former primary's, and the next one's in its two steps (decision 0004).
+    // One role label write for the former primary, and two for the new primary.
     assert!((1..=3).contains(&roles), "{written:#?}");
     assert!(written.len() < 10, "{written:#?}");
 }

@@ -13,14 +13,13 @@ use tokio::time::Instant;
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
 
-/// Faults for so long.
 const STORM_DURATION: Duration = Duration::from_secs(90);
 const WAIT_TIMEOUT: Duration = Duration::from_mins(4);
-/// Longer than the longest pause before a watch that broke is begun again.
+/// Longer than the maximum backoff before a failed watch restarts.
 const SETTLE_TIME: Duration = Duration::from_secs(40);
 const IDLE_PERIOD: Duration = Duration::from_secs(20);
 
-/// What happened, for a test that must not test nothing.
+/// Counters that show whether a storm injected anything, and identify a run.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 struct StormStats {
     operator_starts: u32,
@@ -31,8 +30,8 @@ struct StormStats {
 }
 
 fn seeds() -> std::ops::Range<u64> {
-    let given = std::env::var("KATAZUKE_STORMS").ok();
-    let parts = given.as_deref().and_then(|text| text.split_once(".."));
+    let value = std::env::var("KATAZUKE_STORMS").ok();
+    let parts = value.as_deref().and_then(|text| text.split_once(".."));
     let range = parts.and_then(|(from, to)| Some(from.parse().ok()?..to.parse().ok()?));
     range.unwrap_or(0..4)
 }
@@ -49,90 +48,90 @@ fn random_api_faults(seed: u64) -> FaultPolicy {
             7..9 => Fault::Reject(429),
             9 if rng.u32(0..3) == 0 => Fault::Hang,
             10..14 => Fault::Delay(Duration::from_millis(rng.u64(1..1500))),
-            dice if writes && dice >= 100 - conflicts => Fault::Reject(409),
+            roll if writes && roll >= 100 - conflicts => Fault::Reject(409),
             _ => return None,
         })
     })
 }
 
-/// The weather of the two API servers, for the next while.
-fn randomize_api_lag(env: &TestEnv, rng: &mut fastrand::Rng, tally: &mut StormStats) {
+/// Sets a random lag and random watch faults on both API servers.
+fn randomize_api_lag(env: &TestEnv, rng: &mut fastrand::Rng, stats: &mut StormStats) {
     for server in 0..2 {
         let drop_every = if rng.bool() { 0 } else { rng.u32(2..6) };
-        let behind = match rng.u32(0..3) {
+        let lag_millis = match rng.u32(0..3) {
             0 => rng.u64(0..9_000),
             _ => 0,
         };
         env.api.set_lag(
             server,
             Lag {
-                delay: Duration::from_millis(behind),
+                delay: Duration::from_millis(lag_millis),
                 duplicate_events: rng.bool(),
                 drop_every,
             },
         );
-        // What was missed is found by the next list only: such a watch is gone.
-        let gone = drop_every > 0 || rng.bool();
-        env.api.break_watches(server, gone);
-        tally.watches += 1;
+        // Only a relist recovers dropped events, so such a watch must expire with 410 Gone.
+        let expire = drop_every > 0 || rng.bool();
+        env.api.break_watches(server, expire);
+        stats.watches += 1;
     }
 }
 
-/// What users and machines do meanwhile.
-fn inject_cluster_event(env: &TestEnv, rng: &mut fastrand::Rng, tally: &mut StormStats) {
+/// Kills the primary's mysqld, requests a switchover or cuts the power of a node.
+fn inject_cluster_event(env: &TestEnv, rng: &mut fastrand::Rng, stats: &mut StormStats) {
     let Some(primary) = env.primary("shop") else {
         return;
     };
-    tally.changes += 1;
+    stats.changes += 1;
     match rng.u32(0..3) {
-        0 => env.with_model("shop", |stage| stage.kill_mysqld(primary)),
+        0 => env.with_model("shop", |model| model.kill_mysqld(primary)),
         1 => {
-            let id = format!("r-{}", tally.changes);
+            let id = format!("r-{}", stats.changes);
             env.api.change("mysqlclusters", "shop", |shop| {
                 shop["metadata"]["annotations"]["mysql.katazuke.dev/switchover"] = json!(id);
             });
         }
         _ => {
-            let victim = katazuke_core::Ordinal(rng.u32(0..3));
+            let ordinal = katazuke_core::Ordinal(rng.u32(0..3));
             let time = rng.u64(500..9_000);
-            env.with_model("shop", |stage| stage.lose_power(victim, time));
+            env.with_model("shop", |model| model.lose_power(ordinal, time));
         }
     }
 }
 
 async fn run_storm(seed: u64) -> StormStats {
     let mut rng = fastrand::Rng::with_seed(seed);
-    let mut tally = StormStats::default();
+    let mut stats = StormStats::default();
     let env = TestEnv::new(seed, &[("shop", 3)]);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 3}));
     env.api.set_faults(Some(random_api_faults(seed)));
-    let mut lives = Vec::new();
-    let begun = Instant::now();
-    while begun.elapsed() < STORM_DURATION {
-        lives.retain(|_| rng.u32(0..5) > 0);
-        while lives.len() < 2 {
-            tally.operator_starts += 1;
-            lives.push(OperatorProcess::start(
+    let mut operators = Vec::new();
+    let started_at = Instant::now();
+    while started_at.elapsed() < STORM_DURATION {
+        operators.retain(|_| rng.u32(0..5) > 0);
+        while operators.len() < 2 {
+            stats.operator_starts += 1;
+            operators.push(OperatorProcess::start(
                 &env,
-                &format!("operator-{}", tally.operator_starts),
-                lives.len(),
+                &format!("operator-{}", stats.operator_starts),
+                operators.len(),
             ));
         }
-        randomize_api_lag(&env, &mut rng, &mut tally);
+        randomize_api_lag(&env, &mut rng, &mut stats);
         if rng.u32(0..3) == 0 {
-            inject_cluster_event(&env, &mut rng, &mut tally);
+            inject_cluster_event(&env, &mut rng, &mut stats);
         }
         env.advance(Duration::from_millis(rng.u64(2_000..9_000)))
             .await;
         assert_eq!(env.violation(), None, "seed {seed}");
     }
-    clear_faults_and_verify(&env, &lives, seed).await;
-    tally.calls = lives
+    clear_faults_and_verify(&env, &operators, seed).await;
+    stats.calls = operators
         .iter()
         .map(|process| process.crash_injector.calls().len())
         .sum();
-    tally.history_hash = env.history_hash();
-    tally
+    stats.history_hash = env.history_hash();
+    stats
 }
 
 async fn clear_faults_and_verify(env: &TestEnv, operators: &[OperatorProcess], seed: u64) {
@@ -144,23 +143,27 @@ async fn clear_faults_and_verify(env: &TestEnv, operators: &[OperatorProcess], s
     // Without a leader, the status may be left over from before the storm's last faults.
     let has_leader = |_: &TestEnv| operators.iter().any(|it| it.metrics.leading.get() == 1);
     env.wait_until("a leader", WAIT_TIMEOUT, has_leader).await;
-    let well = |env: &TestEnv| {
-        // What was written often in the storm is told for a minute, and then taken back.
+    let has_recovered = |env: &TestEnv| {
+        // Frequent updates during the storm set ReconcileUnstable, which clears after a minute.
         let unstable = env.condition("shop", "ReconcileUnstable");
         env.is_healthy("shop") && env.has_role_on_every_pod("shop") && unstable["status"] == "False"
     };
-    env.wait_until(&format!("seed {seed}: Healthy"), WAIT_TIMEOUT, well)
-        .await;
+    env.wait_until(
+        &format!("seed {seed}: Healthy"),
+        WAIT_TIMEOUT,
+        has_recovered,
+    )
+    .await;
     env.with_model("shop", SimulatedCluster::stop_writing);
     env.advance(SETTLE_TIME).await;
-    assert!(well(env), "seed {seed}: stays Healthy");
+    assert!(has_recovered(env), "seed {seed}: stays Healthy");
     let before = env.api.writes_and_events();
     env.advance(IDLE_PERIOD).await;
     let after = env.api.writes_and_events();
     assert_eq!(
         after[before.len()..],
         [] as [String; 0],
-        "seed {seed}: quiet"
+        "seed {seed}: the operator must be idle"
     );
     env.with_model("shop", SimulatedCluster::check_final_state);
     assert_eq!(env.violation(), None, "seed {seed}");
@@ -168,11 +171,11 @@ async fn clear_faults_and_verify(env: &TestEnv, operators: &[OperatorProcess], s
     assert_eq!(
         deleted,
         [] as [String; 0],
-        "seed {seed}: nothing had to be deleted"
+        "seed {seed}: no Pod or PVC may be deleted"
     );
 }
 
-/// In a runtime of its own, so that a seed is the same storm wherever it is run.
+/// Uses a new runtime so that the result depends only on the seed.
 fn run_in_new_runtime(seed: u64) -> StormStats {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     let runtime = runtime.enable_all().start_paused(true).build().unwrap();
@@ -183,11 +186,11 @@ fn run_in_new_runtime(seed: u64) -> StormStats {
 fn cluster_recovers_from_fault_storms() {
     let mut changes = 0;
     for seed in seeds() {
-        let tally = run_in_new_runtime(seed);
-        println!("seed {seed}: {tally:?}");
-        changes += tally.changes;
+        let stats = run_in_new_runtime(seed);
+        println!("seed {seed}: {stats:?}");
+        changes += stats.changes;
     }
-    assert!(changes > 0, "nothing happened");
+    assert!(changes > 0, "no cluster event was injected");
 }
 
 #[test]

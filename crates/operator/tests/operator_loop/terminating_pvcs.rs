@@ -9,12 +9,15 @@ use crate::clusters::{
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 use crate::settings::update_spec;
 
-fn delete_pvc(env: &TestEnv, of: u32) {
-    let name = format!("data-shop-{of}-0");
+fn delete_pvc(env: &TestEnv, ordinal: u32) {
+    let name = format!("data-shop-{ordinal}-0");
     env.api.delete("persistentvolumeclaims", &name);
-    let claim = env.api.get("persistentvolumeclaims", NAMESPACE, &name);
-    let marked = claim.unwrap()["metadata"]["deletionTimestamp"].is_string();
-    assert!(marked, "{name} waits for its Pod");
+    let pvc = env.api.get("persistentvolumeclaims", NAMESPACE, &name);
+    let is_terminating = pvc.unwrap()["metadata"]["deletionTimestamp"].is_string();
+    assert!(
+        is_terminating,
+        "PVC {name} must be terminating while its Pod exists"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -26,12 +29,18 @@ async fn single_instance_with_terminating_pvc_is_not_restarted() {
     delete_pvc(&env, 0);
     update_spec(&env, &json!({"config": {"back_log": "77"}}));
     assert_idle(&env).await;
-    assert_eq!(uids(&env, "pods"), pods, "nobody ended the last use");
+    assert_eq!(
+        uids(&env, "pods"),
+        pods,
+        "a Pod with a terminating PVC must not be deleted"
+    );
     let durable = env.condition("shop", "Durable");
     assert_eq!(durable["reason"], "VolumeBeingDeleted", "{durable}");
-    let told = cluster_event_messages(&env, "VolumeBeingDeleted");
-    assert_eq!(told.len(), 1, "{told:?}");
-    assert!(told[0].contains("data-shop-0-0") && told[0].contains("Set spec.replicas to 3"));
+    let messages = cluster_event_messages(&env, "VolumeBeingDeleted");
+    assert_eq!(messages.len(), 1, "{messages:?}");
+    assert!(
+        messages[0].contains("data-shop-0-0") && messages[0].contains("Set spec.replicas to 3")
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -40,10 +49,14 @@ async fn cluster_with_all_pvcs_terminating_stays_online() {
     let _process = start_healthy_cluster(&env, "shop", 3).await;
     env.advance(SETTLE_TIME).await;
     let pods = uids(&env, "pods");
-    (0..3).for_each(|of| delete_pvc(&env, of));
+    (0..3).for_each(|ordinal| delete_pvc(&env, ordinal));
     update_spec(&env, &json!({"offline": true}));
     assert_idle(&env).await;
-    assert_eq!(uids(&env, "pods"), pods, "nobody ended the last use");
+    assert_eq!(
+        uids(&env, "pods"),
+        pods,
+        "a Pod with a terminating PVC must not be deleted"
+    );
     let why = env.status("shop")["why"].to_string();
     assert!(why.contains("spec.offline is deferred"), "{why}");
     assert_eq!(env.violation(), None);

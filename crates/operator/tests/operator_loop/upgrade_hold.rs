@@ -1,4 +1,4 @@
-//! An upgrade to another release series waits until it would break nothing.
+//! The operator holds an upgrade to another release series until the upgrade check passes.
 
 use std::time::Duration;
 
@@ -113,7 +113,7 @@ async fn stopped_cluster_is_checked_with_the_old_image_first() {
     let (env, _process) = start("mysql:8.4", 3).await;
     set_answer(&env, &[0, 1, 2], Some(UpgradeAnswer::Problem));
     update_spec(&env, &json!({"offline": true}));
-    env.wait_until("no instance is left", WAIT_TIMEOUT, |env| {
+    env.wait_until("all instance Pods are deleted", WAIT_TIMEOUT, |env| {
         instance_pods(env).is_empty()
     })
     .await;

@@ -34,23 +34,23 @@ async fn uses_existing_secret_without_taking_ownership() {
     create_secret(&env, &VALID_CREDENTIALS, &Value::Null);
     let before = secret(&env);
     let _process = start_healthy_cluster(&env, "shop", 1).await;
-    let is_well = |env: &TestEnv| env.condition("shop", "Reconciled")["status"] == "True";
-    env.wait_until("nothing is amiss", WAIT_TIMEOUT, is_well)
+    let is_reconciled = |env: &TestEnv| env.condition("shop", "Reconciled")["status"] == "True";
+    env.wait_until("condition Reconciled is True", WAIT_TIMEOUT, is_reconciled)
         .await;
     assert_idle(&env).await;
-    let mut now = secret(&env);
-    let trust = now["data"].as_object_mut().unwrap().remove("ca.crt");
-    assert!(trust.is_some_and(|trust| trust.is_string()));
-    assert_eq!(now["data"], before["data"]);
+    let mut after = secret(&env);
+    let ca_bundle = after["data"].as_object_mut().unwrap().remove("ca.crt");
+    assert!(ca_bundle.is_some_and(|ca_bundle| ca_bundle.is_string()));
+    assert_eq!(after["data"], before["data"]);
     for key in ["labels", "annotations", "ownerReferences"] {
-        assert_eq!(now["metadata"][key], before["metadata"][key], "{key}");
+        assert_eq!(after["metadata"][key], before["metadata"][key], "{key}");
     }
     env.api.delete("mysqlclusters", "shop");
     env.advance(SETTLE_TIME).await;
     assert_eq!(secret(&env)["data"]["user"], before["data"]["user"]);
 }
 
-/// As one that an operator for secrets makes, and writes as a whole again and again.
+/// A controller such as External Secrets Operator repeatedly overwrites the whole Secret.
 #[tokio::test(start_paused = true)]
 async fn never_writes_secret_owned_by_another_controller() {
     let env = TestEnv::new(71, &[("shop", 1)]);
@@ -58,7 +58,7 @@ async fn never_writes_secret_owned_by_another_controller() {
         "apiVersion": "external-secrets.io/v1", "kind": "ExternalSecret", "name": "shop-app",
         "uid": "uid-of-external", "controller": true,
     }]);
-    // The fake garbage collector wants an owner that is there.
+    // The owner must exist, or the fake garbage collector deletes the Secret.
     let owner = json!({
         "apiVersion": "external-secrets.io/v1", "kind": "ExternalSecret",
         "metadata": {"name": "shop-app", "namespace": NAMESPACE, "uid": "uid-of-external"},
@@ -68,8 +68,8 @@ async fn never_writes_secret_owned_by_another_controller() {
     create_secret(&env, &VALID_CREDENTIALS, &external);
     let before = secret(&env);
     let _process = start_healthy_cluster(&env, "shop", 1).await;
-    let is_well = |env: &TestEnv| env.condition("shop", "Reconciled")["status"] == "True";
-    env.wait_until("nothing is amiss", WAIT_TIMEOUT, is_well)
+    let is_reconciled = |env: &TestEnv| env.condition("shop", "Reconciled")["status"] == "True";
+    env.wait_until("condition Reconciled is True", WAIT_TIMEOUT, is_reconciled)
         .await;
     assert_idle(&env).await;
     assert_eq!(secret(&env), before);
@@ -77,7 +77,7 @@ async fn never_writes_secret_owned_by_another_controller() {
 
 #[tokio::test(start_paused = true)]
 async fn reports_invalid_secret_with_fix() {
-    for (seed, keys, said) in [
+    for (seed, keys, expected) in [
         (
             72,
             vec![("user", "web")],
@@ -96,8 +96,8 @@ async fn reports_invalid_secret_with_fix() {
         let _process = OperatorProcess::start(&env, "operator-a", 0);
         env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 1}));
         let message = |env: &TestEnv| env.condition("shop", "Reconciled")["message"].to_string();
-        let is_said = |env: &TestEnv| message(env).contains(said);
-        env.wait_until(said, WAIT_TIMEOUT, is_said).await;
+        let is_reported = |env: &TestEnv| message(env).contains(expected);
+        env.wait_until(expected, WAIT_TIMEOUT, is_reported).await;
         assert!(
             !message(&env).contains("delete secret"),
             "{}",

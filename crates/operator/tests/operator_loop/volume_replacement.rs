@@ -60,7 +60,7 @@ async fn reports_pvcs_of_another_class_that_are_not_being_replaced() {
     );
     let is_reported =
         |env: &TestEnv| env.condition("shop", "Reconciled")["reason"] == "VolumeClassDiffers";
-    env.wait_until("the report", WAIT_TIMEOUT, is_reported)
+    env.wait_until("reason VolumeClassDiffers", WAIT_TIMEOUT, is_reported)
         .await;
     let message = env.condition("shop", "Reconciled")["message"].to_string();
     assert!(message.contains("fast: data-shop-0-0."), "{message}");
@@ -76,9 +76,11 @@ async fn shrinking_is_refused_while_the_used_space_is_unknown() {
         &env,
         &json!({"storage": {"size": "500Mi", "replaceVolumes": true}}),
     );
-    env.wait_until("the refusal", WAIT_TIMEOUT, |env| {
-        reports(env, "are not replaced")
-    })
+    env.wait_until(
+        "status.why reports that the PVCs are not replaced",
+        WAIT_TIMEOUT,
+        |env| reports(env, "are not replaced"),
+    )
     .await;
     assert_idle(&env).await;
     assert_eq!(env.api.all(PVCS).len(), 3);
@@ -108,7 +110,7 @@ async fn restart_annotation_replaces_every_pod() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn kept_because_alone_retains_a_pvc_at_scale_down() {
+async fn kept_because_annotation_retains_pvc_on_scale_down() {
     for policy in ["Delete", "Retain"] {
         let env = TestEnv::new(73, &[("shop", 3)]);
         let _process = start_healthy_cluster(&env, "shop", 3).await;

@@ -14,8 +14,10 @@ async fn healthy_cluster() -> (TestEnv, OperatorProcess) {
     let env = TestEnv::new(11, &[("shop", 3)]);
     let process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 3}));
-    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
     env.advance(SETTLE_TIME).await;
     (env, process)
 }

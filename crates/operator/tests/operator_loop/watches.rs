@@ -95,6 +95,10 @@ async fn silent_watch_is_replaced_within_30_seconds() {
     env.advance(Duration::from_secs(20)).await;
     assert_eq!(env.status("shop"), Value::Null, "the watch is silent");
     let has_status = |env: &TestEnv| !env.status("shop").is_null();
-    env.wait_until("a status", Duration::from_secs(10), has_status)
-        .await;
+    env.wait_until(
+        "the operator writes a status",
+        Duration::from_secs(10),
+        has_status,
+    )
+    .await;
 }

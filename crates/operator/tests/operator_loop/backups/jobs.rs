@@ -1,5 +1,5 @@
-//! Jobs and archivers whose Pods are rejected, evicted or fail. The operator's delays follow the
-//! real clock, so whatever happens in these tests happens without one.
+//! Backup Jobs and archivers whose Pods are rejected, evicted or fail. The operator's retry delays
+//! use the wall clock, so these tests cover only actions that have no delay.
 
 use wire::backup::EXIT_PERMANENT;
 
@@ -22,7 +22,7 @@ async fn start_backup(env: &TestEnv) -> Value {
     wait_for(env, "jobs", "shop-backup").await
 }
 
-fn warn(env: &TestEnv, object: &Value, reason: &str, message: &str) {
+fn emit_warning(env: &TestEnv, object: &Value, reason: &str, message: &str) {
     let event = json!({
         "apiVersion": "v1", "kind": "Event", "metadata": {"name": reason, "namespace": NAMESPACE},
         "involvedObject": {"uid": object["metadata"]["uid"]},
@@ -70,7 +70,7 @@ async fn corrected_spec_replaces_a_rejected_backup_but_not_a_running_one() {
     let env = new_env(76, &[("shop", 1)]);
     let process = OperatorProcess::start(&env, "operator-a", 0);
     let job = start_backup(&env).await;
-    warn(&env, &job, "FailedCreate", QUOTA);
+    emit_warning(&env, &job, "FailedCreate", QUOTA);
     wait_for_problem(&env, "BackedUp", QUOTA).await;
     set_backup_memory(&env, "1Gi");
     let job = wait_for_replacement(&env, &job).await;
@@ -88,7 +88,7 @@ async fn corrected_spec_replaces_a_rejected_backup_but_not_a_running_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unschedulable_pod_and_rejected_scratch_volume_are_named() {
+async fn unschedulable_pod_and_rejected_scratch_volume_are_reported() {
     let env = new_env(77, &[("shop", 1)]);
     let _process = OperatorProcess::start(&env, "operator-a", 0);
     create_pod(&env, &start_backup(&env).await, &json!({}));
@@ -103,13 +103,13 @@ async fn unschedulable_pod_and_rejected_scratch_volume_are_named() {
     set_unschedulable("waiting for the persistentvolumeclaim");
     let pod = get(&env, "pods", "shop-backup-x").unwrap();
     let rejection = "ephemeral volume scratch: exceeded quota: disks";
-    warn(&env, &pod, "FailedBinding", rejection);
-    warn(&env, &pod, "FailedScheduling", "0/3 nodes are available");
+    emit_warning(&env, &pod, "FailedBinding", rejection);
+    emit_warning(&env, &pod, "FailedScheduling", "0/3 nodes are available");
     wait_for_problem(&env, "BackedUp", rejection).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn rejected_archiver_is_named() {
+async fn rejected_archiver_pod_is_reported() {
     let env = new_env(78, &[("shop", 1)]);
     let _process = OperatorProcess::start(&env, "operator-a", 0);
     start_cluster(&env).await;
@@ -118,10 +118,14 @@ async fn rejected_archiver_is_named() {
         it["status"] = json!({"conditions": [condition]});
     });
     wait_for_problem(&env, "Archiving", QUOTA).await;
-    env.wait_until("BackedUp refers to it", WAIT_TIMEOUT, |env| {
-        let message = env.condition("shop", "BackedUp")["message"].to_string();
-        message.contains("condition Archiving")
-    })
+    env.wait_until(
+        "condition BackedUp refers to condition Archiving",
+        WAIT_TIMEOUT,
+        |env| {
+            let message = env.condition("shop", "BackedUp")["message"].to_string();
+            message.contains("condition Archiving")
+        },
+    )
     .await;
 }
 
@@ -144,7 +148,7 @@ async fn changed_spec_retries_a_failed_backup() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn evicted_backup_starts_again_a_limited_number_of_times() {
+async fn evicted_backup_is_retried_a_limited_number_of_times() {
     let env = new_env(80, &[("shop", 1)]);
     let _process = OperatorProcess::start(&env, "operator-a", 0);
     let evict = |job: &Value| {
@@ -170,7 +174,7 @@ async fn corrected_spec_replaces_a_rejected_or_failed_restore() {
     let _process = OperatorProcess::start(&env, "operator-a", 0);
     create_restored_cluster(&env);
     let job = wait_for(&env, "jobs", "shop-restore").await;
-    warn(&env, &job, "FailedCreate", QUOTA);
+    emit_warning(&env, &job, "FailedCreate", QUOTA);
     wait_for_problem(&env, "Restored", QUOTA).await;
     env.api.change("mysqlclusters", "shop", |it| {
         it["spec"]["resources"] = json!({"limits": {"memory": "1Gi"}});

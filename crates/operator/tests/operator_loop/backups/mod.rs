@@ -14,7 +14,7 @@ use crate::fake::test_env::{GROUP, NAMESPACE, TestEnv};
 
 const ARCHIVER_IP: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 1, 0, 1));
 
-/// Jobs get the real time, with which the operator decides whether their Pods are late.
+/// Jobs get a wall-clock creation timestamp, which the operator uses to detect overdue Pods.
 fn new_env(seed: u64, clusters: &[(&str, u32)]) -> TestEnv {
     let env = TestEnv::new(seed, clusters);
     env.api.with_store(|store| {
@@ -63,8 +63,8 @@ async fn finish_job(env: &TestEnv, name: &str, exit_code: u8, result: &Value) {
     let state = json!({"terminated": {"exitCode": exit_code, "message": result.to_string()}});
     create_pod(env, &job, &state);
     let pod = format!("{name}-x");
-    let is_gone = |env: &TestEnv| get(env, "pods", &pod).is_none();
-    env.wait_until("the Job is deleted", WAIT_TIMEOUT, is_gone)
+    let is_deleted = |env: &TestEnv| get(env, "pods", &pod).is_none();
+    env.wait_until("the Job is deleted", WAIT_TIMEOUT, is_deleted)
         .await;
 }
 
@@ -101,7 +101,7 @@ fn names(env: &TestEnv, plural: &str) -> Vec<String> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn takes_the_first_backup_stays_quiet_and_cleans_up() {
+async fn takes_first_backup_stays_idle_and_cleans_up_when_disabled() {
     let env = new_env(70, &[("shop", 3)]);
     let process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({}));
@@ -141,7 +141,7 @@ async fn takes_the_first_backup_stays_quiet_and_cleans_up() {
     env.api.change("mysqlclusters", "shop", |it| {
         it["spec"]["backup"] = Value::Null;
     });
-    env.wait_until("the objects are removed", WAIT_TIMEOUT, |env| {
+    env.wait_until("the backup objects are deleted", WAIT_TIMEOUT, |env| {
         let is_empty = ["deployments", "mysqlbackups"].map(|it| env.api.all(it).is_empty());
         is_empty == [true; 2] && objects(env) == before && env.status("shop")["backup"].is_null()
     })
@@ -196,7 +196,7 @@ async fn creates_instances_only_after_the_restore_job_succeeded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn failed_restore_explains_itself_and_starts_no_instance() {
+async fn failed_restore_is_reported_and_starts_no_instance() {
     let env = new_env(72, &[("shop", 3)]);
     let process = OperatorProcess::start(&env, "operator-a", 0);
     create_restored_cluster(&env);
@@ -215,7 +215,7 @@ async fn failed_restore_explains_itself_and_starts_no_instance() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn backup_without_cluster_or_spec_says_so() {
+async fn backup_reports_missing_cluster_or_backup_spec() {
     let env = new_env(73, &[("shop", 1)]);
     let _process = OperatorProcess::start(&env, "operator-a", 0);
     create_backup(&env, "first", "shop");
@@ -225,11 +225,19 @@ async fn backup_without_cluster_or_spec_says_so() {
                 == reason
         }
     };
-    env.wait_until("no cluster", WAIT_TIMEOUT, has_reason("ClusterNotFound"))
-        .await;
+    env.wait_until(
+        "reason ClusterNotFound",
+        WAIT_TIMEOUT,
+        has_reason("ClusterNotFound"),
+    )
+    .await;
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 1}));
-    env.wait_until("no spec.backup", WAIT_TIMEOUT, has_reason("NotConfigured"))
-        .await;
+    env.wait_until(
+        "reason NotConfigured",
+        WAIT_TIMEOUT,
+        has_reason("NotConfigured"),
+    )
+    .await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{EnvSnapshot, TestEnv};
 
-/// A run that has not ended after this time has not converged.
+/// A run that takes longer than this has failed to converge.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(4);
 /// Time for status messages and agent connections to stabilize.
 const SETTLE_TIME: Duration = Duration::from_secs(12);
@@ -35,7 +35,7 @@ struct CrashScenario {
     replicas: u32,
     /// Whether to start from a Healthy cluster.
     healthy: bool,
-    /// The primary of that cluster.
+    /// The primary's ordinal at the start of the run.
     primary: Option<u32>,
     spec: Value,
     trigger: fn(&TestEnv),
@@ -56,10 +56,10 @@ struct RunResult {
     calls: Vec<String>,
 }
 
-async fn wait_until(env: &TestEnv, longest: Duration, holds: impl Fn(&TestEnv) -> bool) -> bool {
-    let begun = Instant::now();
+async fn wait_until(env: &TestEnv, timeout: Duration, holds: impl Fn(&TestEnv) -> bool) -> bool {
+    let started_at = Instant::now();
     while !holds(env) {
-        if begun.elapsed() > longest || env.violation().is_some() {
+        if started_at.elapsed() > timeout || env.violation().is_some() {
             return false;
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -72,17 +72,18 @@ fn is_healthy(env: &TestEnv) -> bool {
 }
 
 /// Builds the Healthy cluster from which each run starts.
-async fn healthy_snapshot(story: &CrashScenario) -> EnvSnapshot {
-    let env = TestEnv::new(1, &[("shop", story.replicas)]);
-    env.create_cluster("shop", "uid-of-shop", &story.spec);
+async fn healthy_snapshot(scenario: &CrashScenario) -> EnvSnapshot {
+    let env = TestEnv::new(1, &[("shop", scenario.replicas)]);
+    env.create_cluster("shop", "uid-of-shop", &scenario.spec);
     let _process = OperatorProcess::start(&env, "operator-0", 0);
     let healthy = wait_until(&env, CONVERGENCE_TIMEOUT, is_healthy).await;
     assert!(healthy, "{:#}", env.cluster("shop"));
-    if let Some(to) = story.primary {
+    if let Some(to) = scenario.primary {
         switch_over(&env, to);
-        let there = |env: &TestEnv| env.primary("shop") == Some(Ordinal(to)) && is_healthy(env);
+        let is_primary =
+            |env: &TestEnv| env.primary("shop") == Some(Ordinal(to)) && is_healthy(env);
         assert!(
-            wait_until(&env, CONVERGENCE_TIMEOUT, there).await,
+            wait_until(&env, CONVERGENCE_TIMEOUT, is_primary).await,
             "{:#}",
             env.cluster("shop")
         );
@@ -92,66 +93,68 @@ async fn healthy_snapshot(story: &CrashScenario) -> EnvSnapshot {
 }
 
 async fn run(
-    story: &CrashScenario,
+    scenario: &CrashScenario,
     from: Option<&EnvSnapshot>,
     crash: Option<(usize, CrashTiming)>,
 ) -> RunResult {
     let env = match from {
-        Some(picture) => TestEnv::from_snapshot(picture),
-        None => TestEnv::new(1, &[("shop", story.replicas)]),
+        Some(snapshot) => TestEnv::from_snapshot(snapshot),
+        None => TestEnv::new(1, &[("shop", scenario.replicas)]),
     };
     let mut process = OperatorProcess::start(&env, "operator-1", 0);
-    // It leads and is linked.
+    // Wait for the operator to become the leader and connect to the agents.
     tokio::time::sleep(SETTLE_TIME).await;
     let before = process.crash_injector.calls().len();
-    if let Some((call, side)) = crash {
-        process.crash_injector.crash_at(call, side);
+    if let Some((call, timing)) = crash {
+        process.crash_injector.crash_at(call, timing);
     }
     env.api.with_store(|store| store.counts.clear());
-    (story.trigger)(&env);
+    (scenario.trigger)(&env);
     let first = process.crash_injector.clone();
-    let final_state = run_to_completion(story, &env, &mut process).await;
+    let final_state = run_to_completion(scenario, &env, &mut process).await;
     let calls = first.calls()[before..].to_vec();
     RunResult { final_state, calls }
 }
 
 /// Runs the scenario to completion, restarting the operator if it crashes.
 async fn run_to_completion(
-    story: &CrashScenario,
+    scenario: &CrashScenario,
     env: &TestEnv,
     process: &mut OperatorProcess,
 ) -> Result<FinalState, String> {
-    let begun = Instant::now();
-    let mut over: Option<Instant> = None;
+    let started_at = Instant::now();
+    let mut completed_at: Option<Instant> = None;
     let mut writes = 0;
     loop {
         if process.crash_injector.is_terminated() {
             *process = OperatorProcess::start(env, "operator-2", 0);
-            over = None;
+            completed_at = None;
         }
         if let Some(violation) = env.violation() {
             return Err(violation);
         }
-        if !(story.is_complete)(env) {
-            over = None;
-        } else if over.is_none() {
-            over = Some(Instant::now());
+        if !(scenario.is_complete)(env) {
+            completed_at = None;
+        } else if completed_at.is_none() {
+            completed_at = Some(Instant::now());
         }
-        let so_far = env.api.writes_and_events().len();
-        let settled = over.is_some_and(|over| over.elapsed() > SETTLE_TIME);
+        let write_count = env.api.writes_and_events().len();
+        let settled = completed_at.is_some_and(|completed_at| completed_at.elapsed() > SETTLE_TIME);
         if !settled {
-            writes = so_far;
-        } else if so_far != writes {
+            writes = write_count;
+        } else if write_count != writes {
             let new = env.api.writes_and_events()[writes..].join(", ");
-            return Err(format!("not quiet: {new}"));
+            return Err(format!("unexpected writes after completion: {new}"));
         }
-        if over.is_some_and(|over| over.elapsed() > SETTLE_TIME + IDLE_PERIOD) {
+        if completed_at
+            .is_some_and(|completed_at| completed_at.elapsed() > SETTLE_TIME + IDLE_PERIOD)
+        {
             return Ok(capture_final_state(env));
         }
-        if begun.elapsed() > CONVERGENCE_TIMEOUT {
+        if started_at.elapsed() > CONVERGENCE_TIMEOUT {
             let status = env.status("shop");
             return Err(format!(
-                "not over: {} {}",
+                "did not converge: {} {}",
                 status["situation"], status["why"]
             ));
         }
@@ -163,17 +166,19 @@ fn capture_final_state(env: &TestEnv) -> FinalState {
     let mut objects = BTreeMap::new();
     let mut roles: BTreeMap<String, u32> = BTreeMap::new();
     let counts = env.api.with_store(|store| {
-        for (place, object) in store.all() {
-            if ["leases", "events"].contains(&place.plural.as_str()) {
+        for (key, object) in store.all() {
+            if ["leases", "events"].contains(&key.plural.as_str()) {
                 continue;
             }
             if let Some(role) = object["metadata"]["labels"][manifests::labels::ROLE].as_str() {
-                *roles.entry(format!("{} {role}", place.plural)).or_default() += 1;
+                *roles.entry(format!("{} {role}", key.plural)).or_default() += 1;
             }
-            objects.insert(place.describe(), normalize(object));
+            objects.insert(key.describe(), normalize(object));
         }
         let mut counts = store.counts.clone();
-        counts.retain(|(_, what), _| !what.starts_with("leases/") && !what.starts_with("events/"));
+        counts.retain(|(_, description), _| {
+            !description.starts_with("leases/") && !description.starts_with("events/")
+        });
         counts
     });
     FinalState {
@@ -195,7 +200,7 @@ fn normalize(object: &Value) -> Value {
         labels.remove(manifests::labels::READS);
     }
     if object["kind"] == "PersistentVolumeClaim" {
-        // Who was not there to hear them cannot tell them.
+        // An operator that restarted during the deletion may never have observed the GTIDs.
         let annotations = object["metadata"]["annotations"].as_object_mut();
         annotations.map(|all| all.remove(manifests::labels::RETAINED_GTIDS));
         for key in [
@@ -228,7 +233,7 @@ fn normalize(object: &Value) -> Value {
 }
 
 /// The calls to crash at: evenly spaced, with an offset that differs by scenario.
-fn crash_points(calls: usize, story: &str) -> Vec<usize> {
+fn crash_points(calls: usize, scenario: &str) -> Vec<usize> {
     let samples = match std::env::var("KATAZUKE_CRASHES").as_deref() {
         Ok("all") => calls,
         Ok(count) => count
@@ -236,80 +241,80 @@ fn crash_points(calls: usize, story: &str) -> Vec<usize> {
             .expect("KATAZUKE_CRASHES is a number or `all`"),
         Err(_) => 1,
     };
-    let apart = (calls / samples).max(1);
-    let first = story.len() % apart;
-    println!("{story}: {calls} calls, every {apart}th from {first} is taken");
-    (first..calls).step_by(apart).collect()
+    let stride = (calls / samples).max(1);
+    let first = scenario.len() % stride;
+    println!("{scenario}: {calls} calls, sampled with stride {stride} from call {first}");
+    (first..calls).step_by(stride).collect()
 }
 
 /// Crashes the scenario at each selected call and compares the result with a reference run.
-async fn check_crash_recovery(story: CrashScenario) {
-    let picture = if story.healthy {
-        Some(healthy_snapshot(&story).await)
+async fn check_crash_recovery(scenario: CrashScenario) {
+    let snapshot = if scenario.healthy {
+        Some(healthy_snapshot(&scenario).await)
     } else {
         None
     };
-    let reference = run(&story, picture.as_ref(), None).await;
-    let wanted = reference.final_state.unwrap();
+    let reference = run(&scenario, snapshot.as_ref(), None).await;
+    let expected = reference.final_state.unwrap();
     let mut failures = Vec::new();
     let mut crashes = 0;
-    for call in crash_points(reference.calls.len(), story.name) {
-        for side in [CrashTiming::Before, CrashTiming::After] {
-            let one = run(&story, picture.as_ref(), Some((call, side))).await;
-            let what = one
-                .calls
-                .get(call)
-                .map_or("never came so far", String::as_str);
-            crashes += usize::from(one.calls.len() > call);
-            let why = match one.final_state {
-                Ok(end) => difference(&wanted, &end),
-                Err(why) => Some(why),
+    for call in crash_points(reference.calls.len(), scenario.name) {
+        for timing in [CrashTiming::Before, CrashTiming::After] {
+            let result = run(&scenario, snapshot.as_ref(), Some((call, timing))).await;
+            let description = result.calls.get(call).map_or("not reached", String::as_str);
+            crashes += usize::from(result.calls.len() > call);
+            let failure = match result.final_state {
+                Ok(actual) => difference(&expected, &actual),
+                Err(failure) => Some(failure),
             };
-            if let Some(why) = why {
-                failures.push(format!("{side:?} call {call} ({what}): {why}"));
+            if let Some(failure) = failure {
+                failures.push(format!("{timing:?} call {call} ({description}): {failure}"));
             }
         }
     }
-    println!("{}: {crashes} crashes", story.name);
-    assert!(crashes > 0, "nothing was crashed");
+    println!("{}: {crashes} crashes", scenario.name);
+    assert!(crashes > 0, "no crash was injected");
     assert!(
         failures.is_empty(),
         "{}: {} failures\n{}",
-        story.name,
+        scenario.name,
         failures.len(),
         failures.join("\n")
     );
 }
 
-fn difference(wanted: &FinalState, end: &FinalState) -> Option<String> {
-    let mut said = Vec::new();
-    let all = wanted.objects.keys().chain(end.objects.keys());
+fn difference(expected: &FinalState, actual: &FinalState) -> Option<String> {
+    let mut differences = Vec::new();
+    let all = expected.objects.keys().chain(actual.objects.keys());
     for name in all.collect::<std::collections::BTreeSet<_>>() {
-        match (wanted.objects.get(name), end.objects.get(name)) {
+        match (expected.objects.get(name), actual.objects.get(name)) {
             (Some(a), Some(b)) if a == b => {}
-            (Some(a), Some(b)) => said.push(format!("{name} is {b}, not {a}")),
-            (None, Some(_)) => said.push(format!("{name} is too much")),
-            (Some(_), None) => said.push(format!("{name} is missing")),
+            (Some(a), Some(b)) => differences.push(format!("{name} is {b}, not {a}")),
+            (None, Some(_)) => differences.push(format!("{name} is unexpected")),
+            (Some(_), None) => differences.push(format!("{name} is missing")),
             (None, None) => {}
         }
     }
-    if wanted.roles != end.roles {
-        said.push(format!("roles {:?}, not {:?}", end.roles, wanted.roles));
+    if expected.roles != actual.roles {
+        differences.push(format!(
+            "roles {:?}, not {:?}",
+            actual.roles, expected.roles
+        ));
     }
-    let all = wanted.counts.keys().chain(end.counts.keys());
+    let all = expected.counts.keys().chain(actual.counts.keys());
     for key in all.collect::<std::collections::BTreeSet<_>>() {
-        let count = |end: &FinalState| end.counts.get(key).copied().unwrap_or(0);
-        if count(wanted) != count(end) {
-            said.push(format!(
+        let count = |state: &FinalState| state.counts.get(key).copied().unwrap_or(0);
+        if count(expected) != count(actual) {
+            differences.push(format!(
                 "{} {}: {} times, not {}",
                 key.0,
                 key.1,
-                count(end),
-                count(wanted)
+                count(actual),
+                count(expected)
             ));
         }
     }
-    (!said.is_empty()).then(|| said.join("; "))
+    (!differences.is_empty()).then(|| differences.join("; "))
 }
 
 fn switch_over(env: &TestEnv, to: u32) {
@@ -361,7 +366,7 @@ async fn failover_survives_crashes() {
         spec: json!({"replicas": 3}),
         trigger: |env| {
             let primary = env.primary("shop").unwrap();
-            env.with_model("shop", |stage| stage.kill_mysqld(primary));
+            env.with_model("shop", |model| model.kill_mysqld(primary));
         },
         is_complete: |env| is_healthy(env) && env.has_role_on_every_pod("shop"),
     })
@@ -382,13 +387,13 @@ async fn switchover_survives_crashes() {
             switch_over(env, to);
         },
         is_complete: |env| {
-            let asked =
+            let annotation =
                 env.cluster("shop")["metadata"]["annotations"]["mysql.katazuke.dev/switchover"]
                     .clone();
             let to = env
                 .primary("shop")
                 .map(|primary| format!("r-1 to={primary}"));
-            is_healthy(env) && to.is_some() && asked.as_str() == to.as_deref()
+            is_healthy(env) && to.is_some() && annotation.as_str() == to.as_deref()
         },
     })
     .await;
@@ -421,22 +426,21 @@ async fn rollout_survives_crashes() {
     .await;
 }
 
-/// Nothing is left but what the policy keeps.
+/// Whether only Leases, Events and PVCs remain.
 fn is_deleted(env: &TestEnv) -> bool {
     env.api.with_store(|store| {
-        store.all().all(|(place, _)| {
-            ["leases", "events", "persistentvolumeclaims"].contains(&place.plural.as_str())
+        store.all().all(|(key, _)| {
+            ["leases", "events", "persistentvolumeclaims"].contains(&key.plural.as_str())
         })
     })
 }
 
-/// Every claim that stays says since when.
+/// Whether the cluster is deleted and all three PVCs are annotated as retained.
 fn is_deleted_with_retained_pvcs(env: &TestEnv) -> bool {
-    let claims = env.api.all("persistentvolumeclaims");
-    let told = |claim: &Value| {
-        claim["metadata"]["annotations"][manifests::labels::RETAINED_SINCE].is_string()
-    };
-    is_deleted(env) && claims.len() == 3 && claims.iter().all(told)
+    let pvcs = env.api.all("persistentvolumeclaims");
+    let is_annotated =
+        |pvc: &Value| pvc["metadata"]["annotations"][manifests::labels::RETAINED_SINCE].is_string();
+    is_deleted(env) && pvcs.len() == 3 && pvcs.iter().all(is_annotated)
 }
 
 #[tokio::test(start_paused = true)]

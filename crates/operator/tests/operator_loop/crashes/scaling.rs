@@ -5,20 +5,20 @@ use serde_json::{Value, json};
 use super::{CrashScenario, check_crash_recovery, is_healthy};
 use crate::fake::test_env::TestEnv;
 
-/// Nothing of the instances that left is there but what `claims` counts.
-fn is_scaled_down(env: &TestEnv, claims: usize) -> bool {
-    let one = |plural: &str| env.api.all(plural).len() == 1;
-    let tls = |ordinal: u32| {
+/// Whether only the objects of instance 0 remain, with `pvc_count` PVCs in total.
+fn is_scaled_down(env: &TestEnv, pvc_count: usize) -> bool {
+    let has_one = |plural: &str| env.api.all(plural).len() == 1;
+    let has_tls_secret = |ordinal: u32| {
         let name = manifests::names::tls_secret("shop", ordinal);
         env.api.get("secrets", "db", &name).is_some()
     };
     is_healthy(env)
-        && one("pods")
+        && has_one("pods")
         && env.api.all("poddisruptionbudgets").is_empty()
-        && tls(0)
-        && !tls(1)
-        && !tls(2)
-        && env.api.all("persistentvolumeclaims").len() == claims
+        && has_tls_secret(0)
+        && !has_tls_secret(1)
+        && !has_tls_secret(2)
+        && env.api.all("persistentvolumeclaims").len() == pvc_count
         && env.has_role_on_every_pod("shop")
         && env.status("shop")["replicas"] == 1
 }
@@ -29,7 +29,7 @@ fn scale(env: &TestEnv, replicas: u32) {
     });
 }
 
-/// The primary is one of those that leave.
+/// Scales from three instances to one. The primary is among the removed instances.
 async fn check_scale_down(name: &'static str, spec: Value, is_complete: fn(&TestEnv) -> bool) {
     check_crash_recovery(CrashScenario {
         name,
@@ -47,17 +47,19 @@ async fn check_scale_down(name: &'static str, spec: Value, is_complete: fn(&Test
 async fn scale_down_with_retain_policy_survives_crashes() {
     let spec = json!({"replicas": 3});
     check_scale_down("scale down, Retain", spec, |env| {
-        let listed = env.status("shop")["retainedVolumes"].clone();
-        let kept = |name: &str| {
-            let claim = env.api.get("persistentvolumeclaims", "db", name);
-            let marks = claim.unwrap_or_default()["metadata"]["annotations"].clone();
-            marks[manifests::labels::KEPT_SINCE].is_string()
-                && marks[manifests::labels::KEPT_GTIDS].is_string()
+        let retained = env.status("shop")["retainedVolumes"].clone();
+        let is_retained = |name: &str| {
+            let pvc = env.api.get("persistentvolumeclaims", "db", name);
+            let annotations = pvc.unwrap_or_default()["metadata"]["annotations"].clone();
+            annotations[manifests::labels::KEPT_SINCE].is_string()
+                && annotations[manifests::labels::KEPT_GTIDS].is_string()
         };
         is_scaled_down(env, 3)
-            && listed.as_array().is_some_and(|listed| listed.len() == 2)
-            && kept("data-shop-1-0")
-            && kept("data-shop-2-0")
+            && retained
+                .as_array()
+                .is_some_and(|retained| retained.len() == 2)
+            && is_retained("data-shop-1-0")
+            && is_retained("data-shop-2-0")
     })
     .await;
 }

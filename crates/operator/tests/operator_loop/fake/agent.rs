@@ -42,7 +42,7 @@ impl FakeAgent {
         }
     }
 
-    /// Serves until its runtime ends.
+    /// Serves until the tokio runtime shuts down.
     pub(crate) async fn run(self, address: SocketAddr, certificates: Certificates) {
         let acceptor = TlsAcceptor::from(certificates.server_config().unwrap());
         let listener = TcpListener::bind(address).await.unwrap();
@@ -66,12 +66,12 @@ impl FakeAgent {
         request: Request<Incoming>,
     ) -> Response<UnsyncBoxBody<Bytes, Infallible>> {
         if request.uri().path() == wire::PATH_WATCH {
-            let frames = futures::stream::unfold((self, None), |(this, former)| async move {
-                if former.is_some() {
+            let frames = futures::stream::unfold((self, None), |(this, previous)| async move {
+                if previous.is_some() {
                     tokio::time::sleep(Duration::from_millis(50)).await;
                 }
                 let state = this.state.lock().unwrap().clone();
-                let changed = former.as_ref() != Some(&state);
+                let changed = previous.as_ref() != Some(&state);
                 let frame = WatchFrame {
                     state: changed.then(|| Box::new(state.clone())),
                     unanswered_milliseconds: 0,
@@ -85,25 +85,25 @@ impl FakeAgent {
         if request.uri().path() == wire::PATH_HOSTS {
             return Response::new(Full::new(Bytes::from("null")).boxed_unsync());
         }
-        let is_trial = request.uri().path() == wire::PATH_CONFIG_VALIDATION;
+        let is_validation = request.uri().path() == wire::PATH_CONFIG_VALIDATION;
         let body = request.into_body().collect().await.unwrap().to_bytes();
-        let answer = if is_trial {
+        let response = if is_validation {
             super::validate_config(&body)
         } else {
-            let order: CommandRequest = serde_json::from_slice(&body).unwrap();
-            serde_json::to_vec(&self.execute(&order)).unwrap().into()
+            let request: CommandRequest = serde_json::from_slice(&body).unwrap();
+            serde_json::to_vec(&self.execute(&request)).unwrap().into()
         };
-        Response::new(Full::new(answer).boxed_unsync())
+        Response::new(Full::new(response).boxed_unsync())
     }
 
-    fn execute(&self, order: &CommandRequest) -> CommandResponse {
+    fn execute(&self, request: &CommandRequest) -> CommandResponse {
         let mut state = self.state.lock().unwrap();
-        if order.revision.version < state.highest_revision.version {
+        if request.revision.version < state.highest_revision.version {
             return stale_reply(state.clone());
         }
-        state.highest_revision = order.revision;
+        state.highest_revision = request.revision;
         let mut outcome = CommandOutcome::Done;
-        match &order.command {
+        match &request.command {
             Command::Initialise => {
                 outcome = CommandOutcome::Started;
                 state.volume = serde_json::from_value::<VolumeState>(json!({
@@ -127,7 +127,7 @@ impl FakeAgent {
                 server.offline = false;
             }),
             Command::EnsureApp => update_server(&mut state, |server| server.app_ready = true),
-            act @ (Command::Clone { .. }
+            command @ (Command::Clone { .. }
             | Command::RenewUuid
             | Command::Follow { .. }
             | Command::Admit { .. }
@@ -148,12 +148,12 @@ impl FakeAgent {
             | Command::CommitEmpty { .. }
             | Command::Peers) => {
                 outcome = CommandOutcome::Failed {
-                    message: format!("{act:?} is not modelled"),
+                    message: format!("{command:?} is not modelled"),
                 }
             }
         }
-        let stamp = state.highest_revision;
-        update_server(&mut state, |server| server.as_of = stamp);
+        let revision = state.highest_revision;
+        update_server(&mut state, |server| server.as_of = revision);
         CommandResponse {
             outcome,
             state: state.clone(),

@@ -19,7 +19,7 @@ struct CaptureWriter;
 
 impl io::Write for CaptureWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        CAPTURED.with_borrow_mut(|heard| heard.get_or_insert_default().extend(bytes));
+        CAPTURED.with_borrow_mut(|buffer| buffer.get_or_insert_default().extend(bytes));
         Ok(bytes.len())
     }
 
@@ -33,8 +33,8 @@ pub(super) fn install() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {
         let (subscriber, _) = logs::subscriber(&logs::LogOptions::default(), || CaptureWriter);
-        let somebody_listens = dynamic_filter_fn(|_, _| CAPTURED.with_borrow(Option::is_some));
-        let subscriber = subscriber.with(somebody_listens);
+        let is_capturing = dynamic_filter_fn(|_, _| CAPTURED.with_borrow(Option::is_some));
+        let subscriber = subscriber.with(is_capturing);
         tracing::subscriber::set_global_default(subscriber).unwrap();
     });
 }

@@ -12,8 +12,8 @@ pub(crate) mod tls_env;
 
 /// Simulates config validation, rejecting only the misspelled variable `max_conections`.
 fn validate_config(body: &[u8]) -> bytes::Bytes {
-    let trial: wire::ConfigValidationRequest = serde_json::from_slice(body).unwrap();
-    let typo = trial.my_cnf.contains("max_conections");
+    let request: wire::ConfigValidationRequest = serde_json::from_slice(body).unwrap();
+    let typo = request.my_cnf.contains("max_conections");
     let error = typo.then(|| "unknown variable 'max_conections=50'.".to_owned());
     serde_json::to_vec(&wire::ConfigValidationResponse { error })
         .unwrap()

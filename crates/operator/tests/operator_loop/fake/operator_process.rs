@@ -55,26 +55,28 @@ impl OperatorProcess {
         let crash_injector = CrashInjector::default();
         let metrics = Metrics::new();
         let term = CurrentTerm::new(LeaderTerm::inactive());
-        let gate = LeaderOnlyLayer {
+        let leader_only = LeaderOnlyLayer {
             term: term.clone(),
             observer: metrics.clone(),
         };
-        let door = ApiConnection {
+        let connection = ApiConnection {
             api: env.api.clone(),
             server,
             crash_injector: crash_injector.clone(),
         };
         let operator_faults = env.simulation.lock().unwrap().operator_faults.clone();
-        let end = crash_injector.clone();
-        let fault_injector = FaultInjector::if_enabled(&operator_faults, move || end.terminate());
-        let builder = ClientBuilder::new(door, "default");
-        let way = Dependencies {
+        let injector = crash_injector.clone();
+        let fault_injector =
+            FaultInjector::if_enabled(&operator_faults, move || injector.terminate());
+        let builder = ClientBuilder::new(connection, "default");
+        let dependencies = Dependencies {
             lease: None,
             client: match &fault_injector {
-                Some(fault_injector) => {
-                    builder.with_layer(fault_injector).with_layer(&gate).build()
-                }
-                None => builder.with_layer(&gate).build(),
+                Some(fault_injector) => builder
+                    .with_layer(fault_injector)
+                    .with_layer(&leader_only)
+                    .build(),
+                None => builder.with_layer(&leader_only).build(),
             },
             fault_injector,
             dialer: Arc::new(InMemoryDialer {
@@ -99,7 +101,7 @@ impl OperatorProcess {
             log: logs::LogOptions::default(),
         };
         let stop = CancellationToken::new();
-        let running = run_with(way, options, stop, metrics.clone(), term);
+        let running = run_with(dependencies, options, stop, metrics.clone(), term);
         let task = tokio::spawn(async move { running.await.unwrap() });
         Self {
             crash_injector,
@@ -153,8 +155,8 @@ impl Dialer for InMemoryDialer {
                     .get(&address.ip())
                     .cloned()
                     .ok_or_else(refused)?;
-                let stage = simulation.models.get(&pod.cluster).ok_or_else(refused)?;
-                let process = stage.process(pod.ordinal).ok_or_else(refused)?;
+                let model = simulation.models.get(&pod.cluster).ok_or_else(refused)?;
+                let process = model.process(pod.ordinal).ok_or_else(refused)?;
                 (pod, process)
             };
             let agent = SimulatedAgent {
@@ -165,9 +167,9 @@ impl Dialer for InMemoryDialer {
                 process,
                 sequence: Arc::default(),
             };
-            let (ours, theirs) = tokio::io::duplex(1 << 20);
-            tokio::spawn(agent.serve(ours));
-            Ok(Box::new(theirs) as Box<dyn Transport>)
+            let (server_io, client_io) = tokio::io::duplex(1 << 20);
+            tokio::spawn(agent.serve(server_io));
+            Ok(Box::new(client_io) as Box<dyn Transport>)
         })
     }
 
@@ -182,10 +184,10 @@ impl Dialer for InMemoryDialer {
             let service = service_fn(move |_| {
                 std::future::ready(std::io::Result::Ok(Response::new(Full::new(body.clone()))))
             });
-            let (ours, theirs) = tokio::io::duplex(1 << 16);
+            let (server_io, client_io) = tokio::io::duplex(1 << 16);
             let server = hyper::server::conn::http1::Builder::new();
-            tokio::spawn(server.serve_connection(TokioIo::new(ours), service));
-            Ok(Box::new(theirs) as Box<dyn Transport>)
+            tokio::spawn(server.serve_connection(TokioIo::new(server_io), service));
+            Ok(Box::new(client_io) as Box<dyn Transport>)
         })
     }
 }
@@ -194,18 +196,18 @@ type Body = UnsyncBoxBody<Bytes, std::io::Error>;
 
 impl SimulatedAgent {
     async fn serve(self, stream: tokio::io::DuplexStream) {
-        let ended = self.crash_injector.clone();
+        let crash_injector = self.crash_injector.clone();
         let service = service_fn(move |request| {
             let this = self.clone();
             async move { this.handle_request(request).await }
         });
         let server = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
         let connection = server.serve_connection(TokioIo::new(stream), service);
-        // The other side of a life that ended may be gone in any state.
+        // Close the connection when the operator crashes. Connection errors are expected then.
         tokio::select! {
             biased;
-            () = ended.terminated() => {}
-            _ended = connection => {}
+            () = crash_injector.terminated() => {}
+            _result = connection => {}
         }
     }
 
@@ -217,8 +219,8 @@ impl SimulatedAgent {
             std::future::pending::<()>().await;
         }
         if request.uri().path() == wire::PATH_WATCH {
-            let frames = futures::stream::unfold((self, None), |(this, former)| async move {
-                let (frame, state) = this.frame(former).await?;
+            let frames = futures::stream::unfold((self, None), |(this, previous)| async move {
+                let (frame, state) = this.frame(previous).await?;
                 let line = format!("{}\n", serde_json::to_string(&frame).unwrap());
                 Some((Ok(Part::data(Bytes::from(line))), (this, Some(state))))
             });
@@ -234,23 +236,23 @@ impl SimulatedAgent {
         if request.uri().path() == wire::upgrade_check::PATH {
             return Ok(self.handle_upgrade_check());
         }
-        let is_trial = request.uri().path() == wire::PATH_CONFIG_VALIDATION;
+        let is_validation = request.uri().path() == wire::PATH_CONFIG_VALIDATION;
         let body = request
             .into_body()
             .collect()
             .await
             .map_err(std::io::Error::other)?
             .to_bytes();
-        let answer = if is_trial {
+        let reply = if is_validation {
             self.state().ok_or(std::io::ErrorKind::ConnectionReset)?;
             super::validate_config(&body)
         } else {
-            let order: CommandRequest = serde_json::from_slice(&body).unwrap();
-            serde_json::to_vec(&self.execute(&order).await?)
+            let request: CommandRequest = serde_json::from_slice(&body).unwrap();
+            serde_json::to_vec(&self.execute(&request).await?)
                 .unwrap()
                 .into()
         };
-        let body = Full::new(answer);
+        let body = Full::new(reply);
         Ok(Response::new(
             body.map_err(|never| match never {}).boxed_unsync(),
         ))
@@ -312,8 +314,8 @@ impl SimulatedAgent {
     }
 
     fn refuse_next(&self) -> Option<CommandOutcome> {
-        let mut ground = self.simulation.lock().unwrap();
-        ground.refuse_next = ground.refuse_next.checked_sub(1)?;
+        let mut simulation = self.simulation.lock().unwrap();
+        simulation.refuse_next = simulation.refuse_next.checked_sub(1)?;
         Some(CommandOutcome::Refused {
             refusal: wire::RejectionReason::WrongState,
             message: "refused by the test".to_owned(),
@@ -322,31 +324,31 @@ impl SimulatedAgent {
 
     fn with_model<T>(&self, f: impl FnOnce(&mut SimulatedCluster) -> T) -> T {
         let now = self.clock.now();
-        let mut ground = self.simulation.lock().unwrap();
-        let stage = ground.models.get_mut(&self.pod.cluster).unwrap();
-        stage.run_until(now);
-        f(stage)
+        let mut simulation = self.simulation.lock().unwrap();
+        let model = simulation.models.get_mut(&self.pod.cluster).unwrap();
+        model.run_until(now);
+        f(model)
     }
 
     /// Returns the state, and how long mysqld and the replication source have been unresponsive.
     fn state(&self) -> Option<(AgentState, u64, Option<u64>)> {
-        let agent = self.with_model(|stage| stage.agent_state(self.process))?;
+        let agent = self.with_model(|model| model.agent_state(self.process))?;
         let sequence = {
             let mut sequence = self.sequence.lock().unwrap();
             *sequence += 1;
             *sequence
         };
-        let speaker = StateSource {
+        let source = StateSource {
             instance: self.instance(),
             cluster_uid: self.pod.cluster_uid.clone(),
             sequence,
         };
-        let mut state = convert::state(speaker, &agent);
+        let mut state = convert::state(source, &agent);
         let notices = self.simulation.lock().unwrap().notices.clone();
         (state.warnings, state.repairs) = notices.get(&state.instance).cloned().unwrap_or_default();
         super::images::adjust_state(&self.pod.image, &mut state);
-        let kept = self.simulation.lock().unwrap().archives.clone();
-        state.archives = kept.get(&state.instance).cloned().unwrap_or_default();
+        let archives = self.simulation.lock().unwrap().archives.clone();
+        state.archives = archives.get(&state.instance).cloned().unwrap_or_default();
         Some((
             state,
             agent.unresponsive_milliseconds,
@@ -354,17 +356,17 @@ impl SimulatedAgent {
         ))
     }
 
-    /// The next frame: at once if something changed, else a heartbeat.
-    async fn frame(&self, former: Option<AgentState>) -> Option<(WatchFrame, AgentState)> {
-        let begun = Instant::now();
+    /// Returns the next watch frame as soon as the state changes, or a heartbeat.
+    async fn frame(&self, previous: Option<AgentState>) -> Option<(WatchFrame, AgentState)> {
+        let started_at = Instant::now();
         loop {
             let (state, unanswered, silent) = self.state()?;
-            let same = former
+            let is_unchanged = previous
                 .as_ref()
-                .is_some_and(|former| equal_ignoring_sequence(former, &state));
-            if !same || begun.elapsed() >= HEARTBEAT_INTERVAL {
+                .is_some_and(|previous| equal_ignoring_sequence(previous, &state));
+            if !is_unchanged || started_at.elapsed() >= HEARTBEAT_INTERVAL {
                 let frame = WatchFrame {
-                    state: (!same).then(|| Box::new(state.clone())),
+                    state: (!is_unchanged).then(|| Box::new(state.clone())),
                     unanswered_milliseconds: unanswered,
                     source_silent_milliseconds: silent,
                 };
@@ -374,39 +376,39 @@ impl SimulatedAgent {
         }
     }
 
-    async fn execute(&self, order: &CommandRequest) -> Result<CommandResponse, std::io::Error> {
-        let act = format!("{:?}", convert::agent_command(&order.command).name());
-        let what = || format!("ORDER {} {act}", self.instance());
-        let passage = self.crash_injector.before_call(what).await;
-        let lost = || std::io::Error::from(std::io::ErrorKind::ConnectionReset);
+    async fn execute(&self, request: &CommandRequest) -> Result<CommandResponse, std::io::Error> {
+        let command_name = format!("{:?}", convert::agent_command(&request.command).name());
+        let describe = || format!("ORDER {} {command_name}", self.instance());
+        let in_flight = self.crash_injector.before_call(describe).await;
+        let connection_reset = || std::io::Error::from(std::io::ErrorKind::ConnectionReset);
         if let Some(refused) = self.refuse_next() {
-            self.crash_injector.after_call(passage).await;
-            let (state, _, _) = self.state().ok_or_else(lost)?;
+            self.crash_injector.after_call(in_flight).await;
+            let (state, _, _) = self.state().ok_or_else(connection_reset)?;
             let outcome = refused;
             return Ok(CommandResponse { outcome, state });
         }
-        let given = convert::external_command(order);
+        let command = convert::external_command(request);
         let ticket = self
-            .with_model(|stage| stage.send_command(self.process, given))
-            .ok_or_else(lost)?;
-        let answer = loop {
-            if let Some(answer) = self.with_model(|stage| stage.take_reply(ticket)) {
-                break answer;
+            .with_model(|model| model.send_command(self.process, command))
+            .ok_or_else(connection_reset)?;
+        let reply = loop {
+            if let Some(reply) = self.with_model(|model| model.take_reply(ticket)) {
+                break reply;
             }
-            self.with_model(|stage| stage.agent_state(self.process))
-                .ok_or_else(lost)?;
+            self.with_model(|model| model.agent_state(self.process))
+                .ok_or_else(connection_reset)?;
             tokio::time::sleep(Duration::from_millis(2)).await;
         };
-        self.crash_injector.after_call(passage).await;
+        self.crash_injector.after_call(in_flight).await;
         if let (CommandReply::Done(_), Command::DropArchive { name, .. }) =
-            (&answer, &order.command)
+            (&reply, &request.command)
         {
-            let mut ground = self.simulation.lock().unwrap();
-            let kept = ground.archives.entry(self.instance()).or_default();
-            kept.retain(|archive| archive.name != *name);
+            let mut simulation = self.simulation.lock().unwrap();
+            let archives = simulation.archives.entry(self.instance()).or_default();
+            archives.retain(|archive| archive.name != *name);
         }
-        let outcome = convert::outcome(&order.command, answer);
-        let (state, _, _) = self.state().ok_or_else(lost)?;
+        let outcome = convert::outcome(&request.command, reply);
+        let (state, _, _) = self.state().ok_or_else(connection_reset)?;
         Ok(CommandResponse { outcome, state })
     }
 }

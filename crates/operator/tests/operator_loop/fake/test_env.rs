@@ -22,7 +22,7 @@ use super::sql_objects::SqlModel;
 
 /// The sync interval of the simulated kubelets and controllers.
 const SYNC_INTERVAL: Duration = Duration::from_millis(25);
-/// The one namespace of all clusters.
+/// The namespace of all test clusters.
 pub(crate) const NAMESPACE: &str = "db";
 pub(crate) const GROUP: &str = "mysql.katazuke.dev/v1alpha1";
 
@@ -97,13 +97,13 @@ pub(crate) struct EnvSnapshot {
 
 impl TestEnv {
     pub(crate) fn new(seed: u64, clusters: &[(&str, u32)]) -> Self {
-        let mut ground = SimulationState::default();
+        let mut simulation = SimulationState::default();
         for (name, replicas) in clusters {
-            ground
+            simulation
                 .models
                 .insert((*name).to_owned(), SimulatedCluster::new(seed, *replicas));
         }
-        Self::from_parts(FakeApi::default(), ground, 0)
+        Self::from_parts(FakeApi::default(), simulation, 0)
     }
 
     fn from_parts(api: FakeApi, simulation: SimulationState, offset_millis: u64) -> Self {
@@ -112,16 +112,16 @@ impl TestEnv {
             offset_millis,
         };
         let simulation = Arc::new(Mutex::new(simulation));
-        let records = simulation.clone();
+        let hook_state = simulation.clone();
         api.set_hook(Box::new(move |change| {
-            sync_ha_record(&records, clock, change);
+            sync_ha_record(&hook_state, clock, change);
         }));
-        let machinery = tokio::spawn(run_controllers(api.clone(), simulation.clone(), clock));
+        let controllers = tokio::spawn(run_controllers(api.clone(), simulation.clone(), clock));
         Self {
             api,
             simulation,
             clock,
-            _controllers: AbortOnDropHandle::new(machinery),
+            _controllers: AbortOnDropHandle::new(controllers),
         }
     }
 
@@ -134,10 +134,10 @@ impl TestEnv {
         }
     }
 
-    pub(crate) fn from_snapshot(picture: &EnvSnapshot) -> Self {
+    pub(crate) fn from_snapshot(snapshot: &EnvSnapshot) -> Self {
         let api = FakeApi::default();
-        api.with_store(|store| store.restore(picture.objects.clone()));
-        Self::from_parts(api, picture.simulation.clone(), picture.at)
+        api.with_store(|store| store.restore(snapshot.objects.clone()));
+        Self::from_parts(api, snapshot.simulation.clone(), snapshot.at)
     }
 
     pub(crate) fn with_model<T>(
@@ -146,16 +146,16 @@ impl TestEnv {
         f: impl FnOnce(&mut SimulatedCluster) -> T,
     ) -> T {
         let now = self.clock.now();
-        let mut ground = self.simulation.lock().unwrap();
-        let stage = ground.models.get_mut(cluster).unwrap();
-        stage.run_until(now);
-        f(stage)
+        let mut simulation = self.simulation.lock().unwrap();
+        let model = simulation.models.get_mut(cluster).unwrap();
+        model.run_until(now);
+        f(model)
     }
 
     pub(crate) fn create_cluster(&self, name: &str, uid: &str, spec: &Value) {
-        let mut all = json!({"image": "mysql:9.7", "storage": {"size": "1Gi"}});
+        let mut full_spec = json!({"image": "mysql:9.7", "storage": {"size": "1Gi"}});
         for (key, value) in spec.as_object().unwrap() {
-            all[key] = value.clone();
+            full_spec[key] = value.clone();
         }
         self.api.put(
             GROUP,
@@ -163,7 +163,7 @@ impl TestEnv {
             json!({
                 "apiVersion": GROUP, "kind": "MySQLCluster",
                 "metadata": {"name": name, "namespace": NAMESPACE, "uid": uid},
-                "spec": all,
+                "spec": full_spec,
             }),
         );
     }
@@ -197,10 +197,10 @@ impl TestEnv {
 
     pub(crate) fn has_role_on_every_pod(&self, cluster: &str) -> bool {
         let pods = self.api.all("pods");
-        let mut ours = pods
+        let mut cluster_pods = pods
             .iter()
             .filter(|pod| pod["metadata"]["labels"][manifests::labels::CLUSTER] == cluster);
-        ours.all(|pod| pod["metadata"]["labels"][manifests::labels::ROLE].is_string())
+        cluster_pods.all(|pod| pod["metadata"]["labels"][manifests::labels::ROLE].is_string())
     }
 
     /// Deletes a cluster with foreground propagation.
@@ -220,16 +220,16 @@ impl TestEnv {
     /// Waits for a condition. Panics with the cluster state on a timeout or invariant violation.
     pub(crate) async fn wait_until(
         &self,
-        what: &str,
-        longest: Duration,
+        description: &str,
+        timeout: Duration,
         holds: impl Fn(&Self) -> bool,
     ) {
-        let begun = Instant::now();
+        let started_at = Instant::now();
         while !holds(self) {
-            let late = begun.elapsed() > longest || self.violation().is_some();
+            let has_failed = started_at.elapsed() > timeout || self.violation().is_some();
             assert!(
-                !late,
-                "waited for: {what}\n{:?}\n{:#?}\n{:#?}",
+                !has_failed,
+                "waited for: {description}\n{:?}\n{:#?}\n{:#?}",
                 self.violation(),
                 self.api.all("mysqlclusters"),
                 self.api.writes().iter().rev().take(20).collect::<Vec<_>>()
@@ -239,20 +239,26 @@ impl TestEnv {
     }
 
     /// Runs a forced server-side apply as `manager`.
-    pub(crate) fn apply_as(&self, manager: &str, plural: &str, name: &str, wanted: &Value) {
+    pub(crate) fn apply_as(&self, manager: &str, plural: &str, name: &str, patch: &Value) {
         self.api.with_store(|store| {
-            let place = store.find(plural, name).cloned().unwrap();
-            store.apply(&place, wanted, manager, true).unwrap();
+            let key = store.find(plural, name).cloned().unwrap();
+            store.apply(&key, patch, manager, true).unwrap();
         });
     }
 
     /// Returns the Pods and PVCs whose deletion was requested, in order.
     pub(crate) fn deleted(&self) -> Vec<String> {
         self.api.with_store(|store| {
-            let ours = |what: &&String| {
-                what.starts_with("pods/") || what.starts_with("persistentvolumeclaims/")
+            let is_pod_or_pvc = |description: &&String| {
+                description.starts_with("pods/")
+                    || description.starts_with("persistentvolumeclaims/")
             };
-            store.deleted.iter().filter(ours).cloned().collect()
+            store
+                .deleted
+                .iter()
+                .filter(is_pod_or_pvc)
+                .cloned()
+                .collect()
         })
     }
 
@@ -280,88 +286,91 @@ impl TestEnv {
 
     /// Returns the first invariant violation in any simulated cluster.
     pub(crate) fn violation(&self) -> Option<String> {
-        let ground = self.simulation.lock().unwrap();
-        let broken = ground.models.values().find_map(SimulatedCluster::violation);
-        broken.map(str::to_owned)
+        let simulation = self.simulation.lock().unwrap();
+        let violation = simulation
+            .models
+            .values()
+            .find_map(SimulatedCluster::violation);
+        violation.map(str::to_owned)
     }
 }
 
 /// Passes the HA record to the simulator as it is written, before any command based on it can
 /// arrive.
-fn sync_ha_record(ground: &Mutex<SimulationState>, clock: Clock, change: &Change) {
+fn sync_ha_record(simulation: &Mutex<SimulationState>, clock: Clock, change: &Change) {
     if change.key.plural != "mysqlclusters" {
         return;
     }
-    let mut ground = ground.lock().unwrap();
-    let ground = &mut *ground;
-    let Some(stage) = ground.models.get_mut(&change.key.name) else {
+    let mut simulation = simulation.lock().unwrap();
+    let simulation = &mut *simulation;
+    let Some(model) = simulation.models.get_mut(&change.key.name) else {
         return;
     };
-    stage.run_until(clock.now());
+    model.run_until(clock.now());
     if change.kind != "MODIFIED" {
-        return stage.delete_record();
+        return model.delete_record();
     }
     let Ok(cluster) = serde_json::from_value(change.object.clone()) else {
         return;
     };
-    let older = |record: &katazuke_core::Record| record.version < stage.recorded_version();
-    // One that cannot be read was damaged by a test.
+    let is_older = |record: &katazuke_core::Record| record.version < model.recorded_version();
+    // Skip an HA record that a test has corrupted.
     if let Ok(record) = operator::cluster::record::read_ha_record(&cluster) {
-        if ground.status_restored.contains(&change.key.name) && older(&record) {
+        if simulation.status_restored.contains(&change.key.name) && is_older(&record) {
             return;
         }
-        stage.write_record(record);
+        model.write_record(record);
     }
 }
 
-async fn run_controllers(api: FakeApi, ground: Arc<Mutex<SimulationState>>, clock: Clock) {
+async fn run_controllers(api: FakeApi, simulation: Arc<Mutex<SimulationState>>, clock: Clock) {
     let started = Instant::now();
-    // The version of the store at which all was done, once it was.
-    let mut settled = None;
+    // The store version at which the controllers last had no pending work.
+    let mut synced_version = None;
     loop {
         {
-            let mut ground = ground.lock().unwrap();
-            for stage in ground.models.values_mut() {
-                stage.run_until(clock.now());
+            let mut simulation = simulation.lock().unwrap();
+            for model in simulation.models.values_mut() {
+                model.run_until(clock.now());
             }
         }
         let version = api.with_store(|store| store.version());
-        if settled != Some(version) {
-            let busy = sync_pods(&api, &ground);
-            wipe_deleted_volumes(&api, &ground);
+        if synced_version != Some(version) {
+            let busy = sync_pods(&api, &simulation);
+            wipe_deleted_volumes(&api, &simulation);
             api.with_store(fake_api::store::Store::collect_garbage);
-            settled = (!busy).then_some(version);
+            synced_version = (!busy).then_some(version);
         }
-        // Ends with its scene; the runtime's time is virtual.
+        // Dropping the `TestEnv` aborts this task. The limit stops a test that hangs in virtual
+        // time.
         let elapsed = started.elapsed();
         assert!(
             elapsed < Duration::from_hours(24 * 30),
-            "nobody ended this scene"
+            "the test is still running after 30 days of virtual time"
         );
         tokio::time::sleep(SYNC_INTERVAL).await;
     }
 }
 
 /// Syncs all Pods. Returns true while any is starting or terminating.
-fn sync_pods(api: &FakeApi, ground: &Mutex<SimulationState>) -> bool {
+fn sync_pods(api: &FakeApi, simulation: &Mutex<SimulationState>) -> bool {
     let pods: Vec<(ObjectKey, Value)> = api.with_store(|store| {
-        let pods = store.all().filter(|(place, _)| place.plural == "pods");
-        pods.map(|(place, pod)| (place.clone(), pod.clone()))
-            .collect()
+        let pods = store.all().filter(|(key, _)| key.plural == "pods");
+        pods.map(|(key, pod)| (key.clone(), pod.clone())).collect()
     });
     let mut busy = false;
-    for (place, pod) in pods {
-        if images::sync_pod(api, &place, &pod) {
+    for (key, pod) in pods {
+        if images::sync_pod(api, &key, &pod) {
             continue;
         }
-        let mut ground = ground.lock().unwrap();
-        let step = sync_pod(api, &mut ground, &place, &pod);
-        drop(ground);
+        let mut simulation = simulation.lock().unwrap();
+        let step = sync_pod(api, &mut simulation, &key, &pod);
+        drop(simulation);
         match step {
             PodTransition::Unchanged => {}
             PodTransition::Pending => busy = true,
-            PodTransition::Terminated => api.with_store(|store| store.remove(&place)),
-            PodTransition::Started(ip) => api.change("pods", &place.name, |pod| {
+            PodTransition::Terminated => api.with_store(|store| store.remove(&key)),
+            PodTransition::Started(ip) => api.change("pods", &key.name, |pod| {
                 let ip = ip.to_string();
                 pod["status"] = json!({"podIP": ip, "podIPs": [{"ip": ip}], "phase": "Running"});
             }),
@@ -379,8 +388,8 @@ enum PodTransition {
 
 fn sync_pod(
     api: &FakeApi,
-    ground: &mut SimulationState,
-    place: &ObjectKey,
+    simulation: &mut SimulationState,
+    key: &ObjectKey,
     pod: &Value,
 ) -> PodTransition {
     // Tests run backup Pods themselves.
@@ -391,14 +400,14 @@ fn sync_pod(
             PodTransition::Terminated
         };
     }
-    let (cluster, _) = place.name.rsplit_once('-').unwrap();
-    let of = ordinal(&place.name);
-    let Some(stage) = ground.models.get_mut(cluster) else {
+    let (cluster, _) = key.name.rsplit_once('-').unwrap();
+    let pod_ordinal = ordinal(&key.name);
+    let Some(model) = simulation.models.get_mut(cluster) else {
         return PodTransition::Unchanged;
     };
     if !pod["metadata"]["deletionTimestamp"].is_null() {
-        stage.delete_pod(of);
-        return if stage.has_pod(of) {
+        model.delete_pod(pod_ordinal);
+        return if model.has_pod(pod_ordinal) {
             PodTransition::Pending
         } else {
             PodTransition::Terminated
@@ -411,35 +420,35 @@ fn sync_pod(
         Some(manifests::labels::ROLE_PRIMARY) => Some(Role::Primary),
         _ => reads.then_some(Role::Replica),
     };
-    stage.set_role_label(of, role);
-    if !stage.has_pod(of) {
-        if can_start(api, cluster, of, pod) {
-            let claim = mounted_pvcs(pod).next().unwrap();
-            let generation = claim.rsplit_once('-').unwrap().1.parse().unwrap();
-            stage.create_pod(of, generation);
+    model.set_role_label(pod_ordinal, role);
+    if !model.has_pod(pod_ordinal) {
+        if can_start(api, cluster, pod_ordinal, pod) {
+            let pvc = mounted_pvcs(pod).next().unwrap();
+            let generation = pvc.rsplit_once('-').unwrap().1.parse().unwrap();
+            model.create_pod(pod_ordinal, generation);
         }
         return PodTransition::Pending;
     }
     if !pod["status"]["podIP"].is_null() {
         return PodTransition::Unchanged;
     }
-    if stage.process(of).is_none() {
+    if model.process(pod_ordinal).is_none() {
         return PodTransition::Pending;
     }
-    ground.addresses += 1;
-    let [high, low] = ground.addresses.to_be_bytes();
+    simulation.addresses += 1;
+    let [high, low] = simulation.addresses.to_be_bytes();
     let ip = IpAddr::V4(Ipv4Addr::new(10, 0, high, low));
-    let home = PodIdentity {
+    let identity = PodIdentity {
         cluster: cluster.to_owned(),
         cluster_uid: owner_uid(pod),
-        ordinal: of,
+        ordinal: pod_ordinal,
         image: images::image(pod).to_owned(),
         pod_uid: pod["metadata"]["uid"]
             .as_str()
             .unwrap_or_default()
             .to_owned(),
     };
-    ground.pods_by_ip.insert(ip, home);
+    simulation.pods_by_ip.insert(ip, identity);
     PodTransition::Started(ip)
 }
 
@@ -449,31 +458,31 @@ fn owner_uid(pod: &Value) -> String {
 }
 
 /// Whether all objects that the Pod mounts exist.
-fn can_start(api: &FakeApi, cluster: &str, of: Ordinal, pod: &Value) -> bool {
-    let there = |plural: &str, name: &str| api.get(plural, NAMESPACE, name).is_some();
-    there("secrets", &format!("{cluster}-tls-{of}"))
-        && there("secrets", &format!("{cluster}-app"))
-        && there("configmaps", &format!("{cluster}-config"))
-        && mounted_pvcs(pod).all(|claim| there("persistentvolumeclaims", claim))
+fn can_start(api: &FakeApi, cluster: &str, pod_ordinal: Ordinal, pod: &Value) -> bool {
+    let exists = |plural: &str, name: &str| api.get(plural, NAMESPACE, name).is_some();
+    exists("secrets", &format!("{cluster}-tls-{pod_ordinal}"))
+        && exists("secrets", &format!("{cluster}-app"))
+        && exists("configmaps", &format!("{cluster}-config"))
+        && mounted_pvcs(pod).all(|pvc| exists("persistentvolumeclaims", pvc))
 }
 
 /// Wipes the simulated volumes of deleted PVCs.
-fn wipe_deleted_volumes(api: &FakeApi, ground: &Mutex<SimulationState>) {
-    let now: BTreeSet<String> = api.with_store(|store| {
-        let claims = store
+fn wipe_deleted_volumes(api: &FakeApi, simulation: &Mutex<SimulationState>) {
+    let current: BTreeSet<String> = api.with_store(|store| {
+        let pvcs = store
             .all()
-            .filter(|(place, _)| place.plural == "persistentvolumeclaims");
-        claims.map(|(place, _)| place.name.clone()).collect()
+            .filter(|(key, _)| key.plural == "persistentvolumeclaims");
+        pvcs.map(|(key, _)| key.name.clone()).collect()
     });
-    let mut ground = ground.lock().unwrap();
-    let gone: Vec<String> = ground.pvcs.difference(&now).cloned().collect();
-    for claim in gone {
-        let name = claim.strip_prefix("data-").unwrap();
+    let mut simulation = simulation.lock().unwrap();
+    let deleted: Vec<String> = simulation.pvcs.difference(&current).cloned().collect();
+    for pvc in deleted {
+        let name = pvc.strip_prefix("data-").unwrap();
         let (instance, generation) = name.rsplit_once('-').unwrap();
         let (cluster, _) = instance.rsplit_once('-').unwrap();
-        if let Some(stage) = ground.models.get_mut(cluster) {
-            stage.delete_volume(ordinal(instance), generation.parse().unwrap());
+        if let Some(model) = simulation.models.get_mut(cluster) {
+            model.delete_volume(ordinal(instance), generation.parse().unwrap());
         }
     }
-    ground.pvcs = now;
+    simulation.pvcs = current;
 }

@@ -29,25 +29,25 @@ pub(crate) struct TlsTestEnv {
 impl TlsTestEnv {
     /// `net` is the third octet of the Pod IPs and must be unique per test.
     pub(crate) fn start(net: u8) -> Self {
-        let world = Self {
+        let env = Self {
             api: FakeApi::default(),
             stop: CancellationToken::new(),
         };
         let term = CurrentTerm::new(LeaderTerm::inactive());
         let metrics = Metrics::new();
-        let gate = LeaderOnlyLayer {
+        let leader_only = LeaderOnlyLayer {
             term: term.clone(),
             observer: metrics.clone(),
         };
-        let door = ApiConnection {
-            api: world.api.clone(),
+        let connection = ApiConnection {
+            api: env.api.clone(),
             server: 0,
             crash_injector: CrashInjector::default(),
         };
-        let way = Dependencies {
+        let dependencies = Dependencies {
             lease: None,
-            client: ClientBuilder::new(door, "default")
-                .with_layer(&gate)
+            client: ClientBuilder::new(connection, "default")
+                .with_layer(&leader_only)
                 .build(),
             fault_injector: None,
             dialer: Arc::new(TcpTlsDialer),
@@ -67,12 +67,14 @@ impl TlsTestEnv {
             platform: operator::platform::PlatformOptions::default(),
             log: logs::LogOptions::default(),
         };
-        let stop = world.stop.clone();
+        let stop = env.stop.clone();
         tokio::spawn(async move {
-            run_with(way, options, stop, metrics, term).await.unwrap();
+            run_with(dependencies, options, stop, metrics, term)
+                .await
+                .unwrap();
         });
-        tokio::spawn(run_kubelet(world.api.clone(), net));
-        world
+        tokio::spawn(run_kubelet(env.api.clone(), net));
+        env
     }
 
     pub(crate) fn create_cluster(&self, name: &str) {
@@ -89,7 +91,7 @@ impl TlsTestEnv {
 
     /// Waits until the cluster is Healthy. Panics with its state on a timeout.
     pub(crate) async fn wait_until_healthy(&self, name: &str) {
-        let begun = Instant::now();
+        let started_at = Instant::now();
         loop {
             let cluster = self
                 .api
@@ -98,7 +100,10 @@ impl TlsTestEnv {
             if cluster["status"]["situation"] == "Healthy" {
                 return;
             }
-            assert!(begun.elapsed() < Duration::from_secs(90), "{cluster:#}");
+            assert!(
+                started_at.elapsed() < Duration::from_secs(90),
+                "{cluster:#}"
+            );
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }

@@ -68,8 +68,8 @@ async fn wait_for_reason(env: &TestEnv, plural: &str, name: &str, reason: &str) 
 
 async fn delete(env: &TestEnv, plural: &str, name: &str) {
     env.api.delete(plural, name);
-    let is_gone = |env: &TestEnv| get(env, plural, name).is_null();
-    env.wait_until(&format!("{name} to be gone"), WAIT_TIMEOUT, is_gone)
+    let is_deleted = |env: &TestEnv| get(env, plural, name).is_null();
+    env.wait_until(&format!("{name} to be deleted"), WAIT_TIMEOUT, is_deleted)
         .await;
 }
 
@@ -86,8 +86,11 @@ async fn deletion_drops_accounts_and_follows_the_database_policy() {
     }
     let finalizers =
         all.map(|(plural, name)| get(&env, plural, name)["metadata"]["finalizers"].take());
-    let ours = json!([DROP_FINALIZER]);
-    assert_eq!(finalizers, [ours.clone(), Value::Null, ours]);
+    let drop_finalizer = json!([DROP_FINALIZER]);
+    assert_eq!(
+        finalizers,
+        [drop_finalizer.clone(), Value::Null, drop_finalizer]
+    );
     assert_idle(&env).await;
 
     for (plural, name) in all {
@@ -98,19 +101,23 @@ async fn deletion_drops_accounts_and_follows_the_database_policy() {
         let names = ["web-connection", "web-generated-password"];
         names.iter().all(|name| get(env, "secrets", name).is_null())
     };
-    env.wait_until("no Secrets", WAIT_TIMEOUT, has_no_secrets)
-        .await;
+    env.wait_until(
+        "the user's Secrets are deleted",
+        WAIT_TIMEOUT,
+        has_no_secrets,
+    )
+    .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_claim_has_no_effect_until_the_first_is_deleted() {
+async fn duplicate_user_has_no_effect_until_the_first_is_deleted() {
     let (env, _operator) = start(1).await;
     create(&env, USERS, "web", json!({}));
     wait_for_reason(&env, USERS, "web", "Reconciled").await;
     let before = with_mysql(&env, |sql| sql.accounts.clone());
-    for rival in ["api", "batch"] {
-        create(&env, USERS, rival, json!({"adopt": true}));
-        let message = wait_for_reason(&env, USERS, rival, "Conflict").await;
+    for duplicate in ["api", "batch"] {
+        create(&env, USERS, duplicate, json!({"adopt": true}));
+        let message = wait_for_reason(&env, USERS, duplicate, "Conflict").await;
         assert!(message.starts_with("MySQLUser web already manages the account orders"));
     }
     assert_idle(&env).await;
@@ -125,7 +132,7 @@ async fn a_second_claim_has_no_effect_until_the_first_is_deleted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn finalizers_do_not_wait_for_a_cluster_that_cannot_drop() {
+async fn finalizers_are_removed_when_the_cluster_cannot_run_drop() {
     type Inject = fn(&TestEnv);
     let causes: [(&str, Inject); 3] = [
         ("the cluster is deleted", |env| {
@@ -163,7 +170,7 @@ async fn finalizers_do_not_wait_for_a_cluster_that_cannot_drop() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_postponed_drop_keeps_the_finalizer_and_honors_a_changed_policy() {
+async fn postponed_drop_keeps_the_finalizer_and_honors_a_changed_policy() {
     let (env, _operator) = start(1).await;
     create(&env, DATABASES, "data", json!({"deletionPolicy": "Delete"}));
     wait_for_reason(&env, DATABASES, "data", "Reconciled").await;
@@ -186,12 +193,13 @@ async fn a_postponed_drop_keeps_the_finalizer_and_honors_a_changed_policy() {
     let is_released = |env: &TestEnv| {
         get(env, DATABASES, "data")["metadata"]["finalizers"] == json!(["example.com/other"])
     };
-    env.wait_until("release", WAIT_TIMEOUT, is_released).await;
+    env.wait_until("the drop finalizer is removed", WAIT_TIMEOUT, is_released)
+        .await;
     assert_eq!(objects(&env).1, ["orders"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn reports_each_obstacle_and_recovers() {
+async fn user_reports_each_failure_reason_and_recovers() {
     let env = TestEnv::new(91, &[("shop", 1)]);
     let _operator = OperatorProcess::start(&env, "operator-a", 0);
     create(&env, USERS, "web", json!({}));

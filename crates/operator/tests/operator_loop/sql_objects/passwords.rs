@@ -21,18 +21,18 @@ fn secret_data(env: &TestEnv, name: &str) -> BTreeMap<String, String> {
         .collect()
 }
 
-fn published(env: &TestEnv) -> String {
+fn published_password(env: &TestEnv) -> String {
     secret_data(env, "web-connection")["password"].clone()
 }
 
 /// The primary password, and the old one if there is one.
-fn accepted(env: &TestEnv) -> Vec<String> {
+fn accepted_passwords(env: &TestEnv) -> Vec<String> {
     let account = with_mysql(env, |sql| sql.accounts["orders"].clone());
     let passwords = [Some(account.password), account.old_password];
     passwords.into_iter().flatten().collect()
 }
 
-fn supply(env: &TestEnv, name: &str, password: &str) {
+fn put_password_secret(env: &TestEnv, name: &str, password: &str) {
     env.api.delete("secrets", name);
     let metadata = json!({"name": name, "namespace": NAMESPACE});
     let data = json!({"password": ByteString(password.into())});
@@ -45,10 +45,13 @@ fn set_password_field(env: &TestEnv, field: &str, value: Value) {
         .change(USERS, "web", |web| web["spec"]["password"][field] = value);
 }
 
-/// Also asserts that MySQL accepts the published password in the meantime.
-async fn wait_safely(env: &TestEnv, what: &str, holds: impl Fn(&TestEnv) -> bool) {
+/// Waits for a condition, asserting at each poll that MySQL accepts the published password.
+async fn wait_with_valid_password(env: &TestEnv, what: &str, holds: impl Fn(&TestEnv) -> bool) {
     env.wait_until(what, WAIT_TIMEOUT, |env| {
-        assert!(accepted(env).contains(&published(env)), "{what}");
+        assert!(
+            accepted_passwords(env).contains(&published_password(env)),
+            "{what}"
+        );
         holds(env)
     })
     .await;
@@ -58,7 +61,7 @@ async fn wait_safely(env: &TestEnv, what: &str, holds: impl Fn(&TestEnv) -> bool
 async fn rotates_a_supplied_password_once_per_grace_period() {
     log::start_capture();
     let (env, _operator) = start(3).await;
-    supply(&env, "chosen", "hunter@1\n");
+    put_password_secret(&env, "chosen", "hunter@1\n");
     let spec = json!({
         "password": {"secretKeyRef": {"name": "chosen", "key": "password"}},
         "grants": [{"database": "sales", "privileges": ["ALL"]}],
@@ -80,28 +83,34 @@ async fn rotates_a_supplied_password_once_per_grace_period() {
     assert_eq!(secret_data(&env, "web-connection"), expected);
 
     with_mysql(&env, |sql| sql.lagging.insert("shop-2".to_owned()));
-    supply(&env, "chosen", "hunter@2");
+    put_password_secret(&env, "chosen", "hunter@2");
     wait_for_reason(&env, USERS, "web", "WaitingForReplicas").await;
-    assert_eq!(published(&env), "hunter@1");
+    assert_eq!(published_password(&env), "hunter@1");
     with_mysql(&env, |sql| sql.lagging.clear());
-    wait_safely(&env, "publication", |env| published(env) == "hunter@2").await;
+    wait_with_valid_password(&env, "the new password is published", |env| {
+        published_password(env) == "hunter@2"
+    })
+    .await;
 
-    supply(&env, "chosen", "hunter@3");
+    put_password_secret(&env, "chosen", "hunter@3");
     wait_for_reason(&env, USERS, "web", "RotationPostponed").await;
     assert_idle(&env).await;
-    assert_eq!(accepted(&env), ["hunter@2", "hunter@1"]);
+    assert_eq!(accepted_passwords(&env), ["hunter@2", "hunter@1"]);
     set_password_field(&env, "gracePeriod", json!("0s"));
-    wait_safely(&env, "the end", |env| accepted(env) == ["hunter@3"]).await;
+    wait_with_valid_password(&env, "the old passwords are discarded", |env| {
+        accepted_passwords(env) == ["hunter@3"]
+    })
+    .await;
 
     env.api.delete("secrets", "chosen");
     wait_for_reason(&env, USERS, "web", "InvalidReference").await;
-    assert_eq!(published(&env), "hunter@3");
+    assert_eq!(published_password(&env), "hunter@3");
     let visible = json!([env.api.all(USERS), env.api.all("events"), log::take_lines()]);
     assert!(!visible.to_string().contains("hunter"));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_crash_at_any_step_of_a_rotation_keeps_the_published_password_valid() {
+async fn crash_during_rotation_keeps_the_published_password_valid() {
     let is_step: fn(&str) -> bool = |call| call.starts_with("SQL") || call.contains("sql-objects");
     let (env, mut operator) = start(1).await;
     create(
@@ -114,30 +123,30 @@ async fn a_crash_at_any_step_of_a_rotation_keeps_the_published_password_valid() 
     let timings = [CrashTiming::Before, CrashTiming::After];
     let crashes = (0..7).flat_map(|call| timings.map(|timing| (call, timing)));
     for (index, (call, timing)) in crashes.enumerate() {
-        let before = published(&env);
+        let before = published_password(&env);
         let injector = operator.crash_injector.clone();
         injector.crash_at_matching(is_step, call, timing);
         set_password_field(&env, "rotation", json!(index + 1));
-        wait_safely(&env, "the crash", |_| injector.is_terminated()).await;
+        wait_with_valid_password(&env, "the crash", |_| injector.is_terminated()).await;
         operator = OperatorProcess::start(&env, &format!("operator-{index}"), 0);
-        wait_safely(&env, "the end of the rotation", |env| {
+        wait_with_valid_password(&env, "the end of the rotation", |env| {
             let annotations = &get(env, "secrets", "web-connection")["metadata"]["annotations"];
-            published(env) != before && annotations[ROTATED_AT_ANNOTATION].is_null()
+            published_password(env) != before && annotations[ROTATED_AT_ANNOTATION].is_null()
         })
         .await;
         wait_for_reason(&env, USERS, "web", "Reconciled").await;
         let generated = secret_data(&env, "web-generated-password")["password"].clone();
-        assert_eq!(accepted(&env), [generated], "{call} {timing:?}");
+        assert_eq!(accepted_passwords(&env), [generated], "{call} {timing:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn restores_its_own_secret_and_leaves_a_foreign_one() {
     let (env, _operator) = start(1).await;
-    supply(&env, "web-connection", "foreign");
+    put_password_secret(&env, "web-connection", "foreign");
     create(&env, USERS, "web", json!({}));
     wait_for_reason(&env, USERS, "web", "SecretConflict").await;
-    assert_eq!(published(&env), "foreign");
+    assert_eq!(published_password(&env), "foreign");
     assert_eq!(with_mysql(&env, |sql| sql.accounts.len()), 0);
     env.api.delete("secrets", "web-connection");
     wait_for_reason(&env, USERS, "web", "Reconciled").await;
@@ -145,7 +154,8 @@ async fn restores_its_own_secret_and_leaves_a_foreign_one() {
     let before = secret_data(&env, "web-connection");
     env.api.delete("secrets", "web-connection");
     let exists = |env: &TestEnv| !get(env, "secrets", "web-connection").is_null();
-    env.wait_until("the Secret", WAIT_TIMEOUT, exists).await;
+    env.wait_until("the connection Secret is recreated", WAIT_TIMEOUT, exists)
+        .await;
     assert_eq!(secret_data(&env, "web-connection"), before);
     env.api.change("secrets", "web-connection", |secret| {
         secret["metadata"]["annotations"]["example.com/reload"] = json!("true");
