@@ -1,59 +1,58 @@
 //! Reconciles the binlog archiver's Deployment and Service, which exist once the cluster has had a
 //! primary. The backup controller reports on the archiver.
 
-use api::MySQLCluster;
 use kube::ResourceExt;
 use manifests::FieldManager;
 use manifests::backup::{ArchiverMode, archiver_deployment, archiver_service};
 
+use super::apply::Applier;
+use super::apply::name_conflicts::get_checking_name_conflict;
 use super::error::ReconcileError;
-use super::fetch::OwnedObjects;
-use super::name_conflicts::is_bootstrapped;
-use super::{ResourceReconciler, ValidatedSpec};
+use super::owned_objects::OwnedObjects;
+use super::pass::{Pass, is_bootstrapped};
+use super::validated_spec::ValidatedSpec;
 use crate::cluster::pvc_usage::own_and_adopted_uids;
 use crate::k8s::ownership::is_created_by;
 
-impl ResourceReconciler {
-    pub(super) async fn reconcile_archiver(
-        &mut self,
-        resource: &MySQLCluster,
-        valid_spec: &ValidatedSpec,
-        objects: &OwnedObjects,
-    ) -> Result<(), ReconcileError> {
-        let cluster = &valid_spec.cluster;
-        let context = self.context.clone();
-        // Without its watch, the Deployment would be applied on every pass.
-        let may_run = is_bootstrapped(resource) && context.caches.deployments.is_synced();
-        let Some(backup) = cluster.backup.as_ref().filter(|_| may_run) else {
-            return Ok(());
-        };
-        let mode = if resource.spec.offline {
-            ArchiverMode::Stopped
-        } else {
-            ArchiverMode::Running
-        };
-        let deployment = archiver_deployment(cluster, backup, mode, &context.agent_image);
-        let name = deployment.name_any();
-        let cached = objects.deployments.get(&name).cloned();
-        let live = self
-            .get_checking_name_conflict(resource, &deployment, cached)
-            .await?;
-        let uids = own_and_adopted_uids(resource);
-        if live
-            .as_deref()
-            .is_some_and(|live| !uids.iter().any(|uid| is_created_by(live, uid)))
-        {
-            return Err(ReconcileError::ForeignOwner {
-                kind: "Deployment",
-                name,
-                owner: "another application or a deleted cluster".to_owned(),
-            });
-        }
-        self.apply_and_report(resource, FieldManager::Backups, &deployment, live)
-            .await?;
-        let cached = objects.services.get(&name).cloned();
-        let service = archiver_service(cluster);
-        self.reconcile_object(resource, FieldManager::Services, &service, cached)
-            .await
+pub(super) async fn reconcile_archiver(
+    pass: Pass<'_>,
+    applier: &mut Applier,
+    valid_spec: &ValidatedSpec,
+    objects: &OwnedObjects,
+) -> Result<(), ReconcileError> {
+    let cluster = &valid_spec.cluster;
+    let context = pass.context;
+    // Without its watch, the Deployment would be applied on every pass.
+    let may_run = is_bootstrapped(pass.resource) && context.caches.deployments.is_synced();
+    let Some(backup) = cluster.backup.as_ref().filter(|_| may_run) else {
+        return Ok(());
+    };
+    let mode = if pass.resource.spec.offline {
+        ArchiverMode::Stopped
+    } else {
+        ArchiverMode::Running
+    };
+    let deployment = archiver_deployment(cluster, backup, mode, &context.agent_image);
+    let name = deployment.name_any();
+    let cached = objects.deployments.get(&name).cloned();
+    let live = get_checking_name_conflict(pass, &deployment, cached).await?;
+    let uids = own_and_adopted_uids(pass.resource);
+    if live
+        .as_deref()
+        .is_some_and(|live| !uids.iter().any(|uid| is_created_by(live, uid)))
+    {
+        return Err(ReconcileError::ForeignOwner {
+            kind: "Deployment",
+            name,
+            owner: "another application or a deleted cluster".to_owned(),
+        });
     }
+    applier
+        .apply_and_report(pass, FieldManager::Backups, &deployment, live)
+        .await?;
+    let cached = objects.services.get(&name).cloned();
+    let service = archiver_service(cluster);
+    applier
+        .reconcile_object(pass, FieldManager::Services, &service, cached)
+        .await
 }

@@ -1,5 +1,6 @@
 //! Errors from reconciling owned objects, with their condition reasons and retry delays.
 
+use std::fmt::Debug;
 use std::time::Duration;
 
 use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
@@ -193,6 +194,20 @@ fn name_conflict_advice(bootstrapped: bool, cluster: &str) -> String {
 }
 
 impl ReconcileError {
+    pub(super) fn api(
+        verb: &'static str,
+        kind: &'static str,
+        name: &str,
+        source: kube::Error,
+    ) -> Self {
+        Self::Api {
+            verb,
+            kind,
+            name: name.to_owned(),
+            source: Box::new(source),
+        }
+    }
+
     /// Whether the request was rejected because the namespace is terminating.
     pub(crate) fn is_namespace_terminating(&self) -> bool {
         match self {

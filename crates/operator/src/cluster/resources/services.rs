@@ -1,64 +1,59 @@
 //! Reconciles a cluster's headless, primary and replica Services.
 
-use api::MySQLCluster;
 use k8s_openapi::api::core::v1::Service;
 use katazuke_core::record::Ordinal;
 use kube::ResourceExt;
 use manifests::FieldManager;
 
+use super::apply::Applier;
+use super::apply::name_conflicts::{check_service_name_conflicts, get_checking_name_conflict};
 use super::error::ReconcileError;
-use super::fetch::OwnedObjects;
-use super::name_conflicts::is_bootstrapped;
-use super::{ResourceReconciler, ValidatedSpec};
+use super::owned_objects::OwnedObjects;
+use super::pass::{Pass, is_bootstrapped};
+use super::validated_spec::ValidatedSpec;
 
-impl ResourceReconciler {
-    /// Checks all Service names first, so that nothing is created for a new cluster with a name
-    /// conflict.
-    pub(super) async fn reconcile_services(
-        &mut self,
-        resource: &MySQLCluster,
-        valid_spec: &ValidatedSpec,
-        objects: &OwnedObjects,
-    ) -> Result<(), ReconcileError> {
-        let manifests::Services {
-            headless,
-            primary,
-            replica,
-        } = manifests::services(&valid_spec.cluster);
-        let desired = [headless, primary, replica];
-        let exists = |service: &Service| objects.services.contains_key(&service.name_any());
-        let context = self.context.clone();
-        let _name_guard = if desired.iter().all(exists) {
-            None
-        } else {
-            Some(context.service_name_locks.lock(&self.key).await)
-        };
-        if !is_bootstrapped(resource) {
-            self.check_service_name_conflicts(resource)?;
-            if objects.pods.is_empty() {
-                // A StatefulSet of the same name could not recreate a Pod whose name was taken.
-                let pod = valid_spec.pod(Ordinal(0), 0);
-                self.get_checking_name_conflict(resource, &pod, None)
-                    .await?;
-            }
+/// Checks all Service names first, so that nothing is created for a new cluster with a name
+/// conflict.
+pub(super) async fn reconcile_services(
+    pass: Pass<'_>,
+    applier: &mut Applier,
+    valid_spec: &ValidatedSpec,
+    objects: &OwnedObjects,
+) -> Result<(), ReconcileError> {
+    let manifests::Services {
+        headless,
+        primary,
+        replica,
+    } = manifests::services(&valid_spec.cluster);
+    let desired = [headless, primary, replica];
+    let exists = |service: &Service| objects.services.contains_key(&service.name_any());
+    let context = pass.context;
+    let _name_guard = if desired.iter().all(exists) {
+        None
+    } else {
+        Some(context.service_name_locks.lock(pass.key).await)
+    };
+    if !is_bootstrapped(pass.resource) {
+        check_service_name_conflicts(pass)?;
+        if objects.pods.is_empty() {
+            // A StatefulSet of the same name could not recreate a Pod whose name was taken.
+            let pod = valid_spec.pod(Ordinal(0), 0);
+            get_checking_name_conflict(pass, &pod, None).await?;
         }
-        let mut outcome = Ok(());
-        let mut available = Vec::new();
-        for desired in desired {
-            let cached = objects.services.get(&desired.name_any()).cloned();
-            match self
-                .get_checking_name_conflict(resource, &desired, cached)
-                .await
-            {
-                Ok(live) => available.push((desired, live)),
-                Err(error) if error.blocks_bootstrap() => return Err(error),
-                Err(error) => outcome = Err(error),
-            }
-        }
-        for (desired, live) in available {
-            let applying = self.apply_and_report(resource, FieldManager::Services, &desired, live);
-            outcome = applying.await.and(outcome);
-        }
-        outcome
     }
+    let mut outcome = Ok(());
+    let mut available = Vec::new();
+    for desired in desired {
+        let cached = objects.services.get(&desired.name_any()).cloned();
+        match get_checking_name_conflict(pass, &desired, cached).await {
+            Ok(live) => available.push((desired, live)),
+            Err(error) if error.blocks_bootstrap() => return Err(error),
+            Err(error) => outcome = Err(error),
+        }
+    }
+    for (desired, live) in available {
+        let applying = applier.apply_and_report(pass, FieldManager::Services, &desired, live);
+        outcome = applying.await.and(outcome);
+    }
+    outcome
 }

@@ -1,13 +1,14 @@
 //! The spec from which the HA task builds Pods and PVCs.
 
 use std::collections::BTreeSet;
+use std::fmt::Debug;
 
 use api::MySQLCluster;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use katazuke_core::record::Ordinal;
 use manifests::{InstanceGeneration, ValidatedCluster};
 
-use super::image_history::ImageHistory;
+use super::images::history::ImageHistory;
 use crate::cluster::pvc_usage::mounts_pvc;
 use crate::cluster::record::read_ha_record;
 

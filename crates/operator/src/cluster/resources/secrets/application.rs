@@ -1,14 +1,22 @@
-//! Validates and repairs the application Secret. Users may edit it and agents create a MySQL
-//! account and database from it. Error messages must not include the password.
+//! Creates, validates and repairs the application Secret. Users may edit it and agents create a
+//! MySQL account and database from it. Error messages must not include the password.
 
+use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
-use kube::ResourceExt;
+use kube::api::{Patch, PatchParams};
+use kube::{Api, Client, ResourceExt};
+use manifests::{AppCredentials, FieldManager, ValidatedCluster, app_secret, names};
+use serde_json::json;
+use wire::layout;
 
-use manifests::{AppCredentials, ValidatedCluster};
-
-use super::secret_value;
+use super::{check_ownership, create_or_get, fetch_secret, secret_value, user_provided};
+use crate::cluster::pvc_usage::own_and_adopted_uids;
+use crate::cluster::resources::apply::repair::{SecretData, repair_secret};
 use crate::cluster::resources::error::ReconcileError;
-use crate::cluster::resources::repair::SecretData;
+use crate::cluster::resources::owned_objects::OwnedObjects;
+use crate::cluster::resources::pass::Pass;
+use crate::cluster::resources::validated_spec::ValidatedSpec;
+use crate::events::{ClusterEvent, EventReason};
 
 /// MySQL's own limits, in characters (Reference Manual, "Identifier Length
 /// Limits" and "Account User Names").
@@ -26,8 +34,93 @@ const RESERVED_ACCOUNTS: [&str; 4] = [
 ];
 const RESERVED_ACCOUNT_PREFIXES: [&str; 2] = ["mysql.", "kz_"];
 
+/// Name of the application's account and of the database that it owns.
+const DEFAULT_APP_NAME: &str = "app";
+
+#[derive(Default)]
+pub(crate) struct AppSecret {
+    /// Kept only in memory, so keys can be restored only if they are removed while this process runs.
+    last_known: Option<AppCredentials>,
+}
+
+impl AppSecret {
+    /// Creates the application Secret unless it exists or the user provided one. The user may edit
+    /// every key except `ca.crt`. Missing keys are restored if their values are known.
+    pub(crate) async fn reconcile(
+        &mut self,
+        pass: Pass<'_>,
+        valid_spec: &ValidatedSpec,
+        objects: &OwnedObjects,
+        ca_certificate: &str,
+    ) -> Result<(), ReconcileError> {
+        let client = &pass.context.client;
+        let cluster = &valid_spec.cluster;
+        let name = names::app_secret(&cluster.name);
+        // The cache has only labeled objects.
+        let stored = match objects.secret(&name) {
+            Some(stored) => Some(stored),
+            None => fetch_secret(client, cluster, &name).await?,
+        };
+        let Some(stored) = stored else {
+            let initial = AppCredentials {
+                user: DEFAULT_APP_NAME.to_owned(),
+                password: crate::password::generate(),
+                database: DEFAULT_APP_NAME.to_owned(),
+            };
+            let generated = app_secret(cluster, &initial, ca_certificate);
+            let generated = create_or_get(pass, generated).await?;
+            self.last_known = credentials(&generated);
+            return validate_secret(&generated);
+        };
+        if user_provided::is_user_provided(&stored) {
+            return user_provided::validate_and_add_ca(client, stored, ca_certificate).await;
+        }
+        check_ownership(&stored, &own_and_adopted_uids(pass.resource))?;
+        let missing = restorable_keys(cluster, &stored, self.last_known.as_ref());
+        repair_secret(pass, valid_spec, &stored, &missing).await?;
+        let trusted = secret_value(&stored, layout::TLS_CA);
+        if trusted.as_deref() != Some(ca_certificate) {
+            patch_ca_certificate(client, cluster, ca_certificate).await?;
+            if trusted.is_some() {
+                let note = format!(
+                    "Updated ca.crt in Secret {} to the current CAs of cluster {}. Clients that \
+                     verify server certificates must reload it.",
+                    stored.name_any(),
+                    cluster.name
+                );
+                let event = ClusterEvent::new(EventReason::CertificateRenewed, note);
+                pass.publish(event);
+            }
+        }
+        let mut repaired = (*stored).clone();
+        repaired.data.get_or_insert_default().extend(missing);
+        validate_secret(&repaired)?;
+        self.last_known = credentials(&repaired);
+        Ok(())
+    }
+}
+
+/// Patches only `ca.crt`, because the user may have edited the other keys.
+async fn patch_ca_certificate(
+    client: &Client,
+    cluster: &ValidatedCluster,
+    ca_certificate: &str,
+) -> Result<(), ReconcileError> {
+    let name = names::app_secret(&cluster.name);
+    let api: Api<Secret> = Api::namespaced(client.clone(), &cluster.namespace);
+    let patch = json!({"data": {layout::TLS_CA: ByteString(ca_certificate.as_bytes().to_vec())}});
+    let params = PatchParams {
+        field_manager: Some(FieldManager::Secrets.name().to_owned()),
+        ..PatchParams::default()
+    };
+    match api.patch(&name, &params, &Patch::Merge(patch)).await {
+        Ok(_) => Ok(()),
+        Err(source) => Err(ReconcileError::api("update", "Secret", &name, source)),
+    }
+}
+
 /// Returns the user, password and database, or `None` if one is missing.
-pub(crate) fn credentials(secret: &Secret) -> Option<AppCredentials> {
+fn credentials(secret: &Secret) -> Option<AppCredentials> {
     Some(AppCredentials {
         user: secret_value(secret, "user")?,
         password: secret_value(secret, "password")?,
@@ -38,7 +131,7 @@ pub(crate) fn credentials(secret: &Secret) -> Option<AppCredentials> {
 /// Returns the missing keys that can be recovered from `before`, the other keys or the cluster, and
 /// a replacement for an outdated URI. The password is not recovered from the URI, which may be
 /// stale.
-pub(crate) fn restorable_keys(
+fn restorable_keys(
     cluster: &ValidatedCluster,
     stored: &Secret,
     before: Option<&AppCredentials>,

@@ -1,218 +1,81 @@
-//! The CA Secret and the application Secret, which are created once and then only repaired. If
-//! creation races with another operator, the stored Secret wins, so both use the same CA. Secrets
-//! of other clusters are neither used nor overwritten. Contents must not be logged.
+//! Reconciles a cluster's Secrets in order, and reads and creates them. Secrets of other clusters
+//! are neither used nor overwritten. Contents must not be logged.
 
-pub(crate) mod application;
-pub(crate) mod user_provided;
+mod application;
+pub(super) mod references;
+pub(super) mod source;
+mod user_provided;
 
 use std::sync::Arc;
 
-use api::MySQLCluster;
-use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
-use kube::api::{Patch, PatchParams, PostParams};
+use kube::api::PostParams;
 use kube::{Api, Client, ResourceExt};
-use manifests::{
-    AppCredentials, FieldManager, KeyPair, ValidatedCluster, app_secret, ca_secret, names,
-};
-use serde_json::json;
+use manifests::{FieldManager, KeyPair, ValidatedCluster};
 use time::OffsetDateTime;
 use wire::layout;
 
+use super::apply::Applier;
 use super::error::ReconcileError;
-use super::fetch::OwnedObjects;
-use super::repair::SecretData;
-use super::{ResourceReconciler, ValidatedSpec};
+use super::owned_objects::OwnedObjects;
+use super::pass::Pass;
+use super::tls::ca::{CaSecret, check_ca_expiry};
+use super::tls::server_certificate::plan_server_tls;
+use super::tls::{Issuer, reconcile_certificates};
+use super::validated_spec::ValidatedSpec;
 use crate::cluster::pvc_usage::own_and_adopted_uids;
-use crate::context::{Caches, object_reference};
-use crate::events::{ClusterEvent, EventReason};
-use crate::k8s::cache::ClusterKey;
 use crate::k8s::ownership::orphan_cluster_uid;
-use crate::pki::{self, CertificateAndKey};
+use crate::pki::CertificateAndKey;
+use application::AppSecret;
+use source::plan_source_files;
 
-/// Name of the application's account and of the database that it owns.
-const DEFAULT_APP_NAME: &str = "app";
-
-/// The last valid contents of both Secrets. Kept only in memory, so keys can be restored only if
-/// they are removed while this process is running.
+/// Owns what is remembered about the Secrets that are created once.
 #[derive(Default)]
-pub(super) struct LastKnownSecrets {
-    ca: Option<CertificateAndKey>,
-    application: Option<AppCredentials>,
+pub(super) struct Secrets {
+    ca: CaSecret,
+    application: AppSecret,
 }
 
-/// Returns the cluster's CA from the Secret cache.
-pub(super) fn cached_ca(caches: &Caches, key: &ClusterKey, uid: &str) -> Option<CertificateAndKey> {
-    let secret = caches.secrets.get(key, &names::ca_secret(&key.name))?;
-    let secret = check_ownership(&secret, &[uid]).ok()?;
-    certificate_and_key(secret)
-}
-
-impl ResourceReconciler {
-    /// Returns the CA. Generates one if it is missing or unrecoverable, because a restarted
-    /// operator could not otherwise connect to any agent. A usable CA is returned even if repairing
-    /// its Secret's metadata fails.
-    pub(super) async fn reconcile_ca(
+impl Secrets {
+    /// Reconciles the CA first, because the other Secrets contain its certificate. Returns all
+    /// errors so that one does not hide another.
+    pub(super) async fn reconcile(
         &mut self,
-        resource: &MySQLCluster,
+        pass: Pass<'_>,
+        applier: &mut Applier,
         valid_spec: &ValidatedSpec,
         objects: &OwnedObjects,
-        now: OffsetDateTime,
-    ) -> (Option<CertificateAndKey>, Result<(), ReconcileError>) {
+    ) -> Vec<ReconcileError> {
         let cluster = &valid_spec.cluster;
-        let name = names::ca_secret(&cluster.name);
-        let generated = || {
-            pki::generate_ca(&cluster.name, now).map_err(|source| ReconcileError::Certificate {
-                secret: name.clone(),
-                source,
-            })
+        let now = OffsetDateTime::now_utc();
+        let (ca, repaired) = self.ca.reconcile(pass, valid_spec, objects, now).await;
+        let Some(ca) = &ca else {
+            return repaired.err().into_iter().collect();
         };
-        let Some(stored) = objects.secret(&name) else {
-            let generated = match generated() {
-                Ok(generated) => ca_secret(cluster, &key_pair(&generated, &generated.certificate)),
-                Err(error) => return (None, Err(error)),
-            };
-            return match create_or_get(&self.context.client, resource, generated).await {
-                Ok(created) => {
-                    self.last_known_secrets.ca = certificate_and_key(&created);
-                    (certificate_and_key(&created), Ok(()))
-                }
-                Err(error) => (None, Err(error)),
-            };
+        let (server, server_result) = plan_server_tls(pass, cluster, objects, now).await;
+        let application = self
+            .application
+            .reconcile(pass, valid_spec, objects, &server.trust_bundle(ca))
+            .await;
+        let (source, source_result) = plan_source_files(pass, cluster, objects).await;
+        let issuer = Issuer {
+            ca,
+            server: &server,
+            source: &source,
+            now,
         };
-        if let Err(error) = check_ownership(&stored, &own_and_adopted_uids(resource)) {
-            return (None, Err(error));
-        }
-        if let Some(pair) = certificate_and_key(&stored).filter(pki::can_sign) {
-            self.last_known_secrets.ca = Some(pair.clone());
-            let no_data = SecretData::new();
-            let repaired = self.repair_secret(resource, valid_spec, (&stored, &no_data));
-            return (Some(pair), repaired.await);
-        }
-        let pair = match self
-            .last_known_secrets
-            .ca
-            .clone()
-            .map_or_else(generated, Ok)
-        {
-            Ok(pair) => pair,
-            Err(error) => return (None, Err(error)),
-        };
-        let data = ca_secret(cluster, &key_pair(&pair, &pair.certificate))
-            .data
-            .unwrap_or_default();
-        // A CA must be stored before it signs anything.
-        match self
-            .repair_secret(resource, valid_spec, (&stored, &data))
-            .await
-        {
-            Ok(()) => (Some(pair), Ok(())),
-            Err(error) => (None, Err(error)),
-        }
-    }
-
-    /// Creates the application Secret unless it exists or the user provided one. The user may edit
-    /// every key except `ca.crt`. Missing keys are restored if their values are known.
-    pub(super) async fn reconcile_app_secret(
-        &mut self,
-        resource: &MySQLCluster,
-        valid_spec: &ValidatedSpec,
-        objects: &OwnedObjects,
-        ca_certificate: &str,
-    ) -> Result<(), ReconcileError> {
-        let client = self.context.client.clone();
-        let cluster = &valid_spec.cluster;
-        let name = names::app_secret(&cluster.name);
-        // The cache has only labeled objects.
-        let stored = match objects.secret(&name) {
-            Some(stored) => Some(stored),
-            None => fetch_secret(&client, cluster, &name).await?,
-        };
-        let Some(stored) = stored else {
-            let credentials = AppCredentials {
-                user: DEFAULT_APP_NAME.to_owned(),
-                password: crate::password::generate(),
-                database: DEFAULT_APP_NAME.to_owned(),
-            };
-            let generated = app_secret(cluster, &credentials, ca_certificate);
-            let generated = create_or_get(&client, resource, generated).await?;
-            self.last_known_secrets.application = application::credentials(&generated);
-            return application::validate_secret(&generated);
-        };
-        if user_provided::is_user_provided(&stored) {
-            return user_provided::validate_and_add_ca(&client, stored, ca_certificate).await;
-        }
-        check_ownership(&stored, &own_and_adopted_uids(resource))?;
-        let missing = application::restorable_keys(
-            cluster,
-            &stored,
-            self.last_known_secrets.application.as_ref(),
-        );
-        self.repair_secret(resource, valid_spec, (&stored, &missing))
-            .await?;
-        let trusted = secret_value(&stored, layout::TLS_CA);
-        if trusted.as_deref() != Some(ca_certificate) {
-            patch_ca_certificate(&client, cluster, ca_certificate).await?;
-            if trusted.is_some() {
-                let note = format!(
-                    "Updated ca.crt in Secret {} to the current CAs of cluster {}. Clients that \
-                     verify server certificates must reload it.",
-                    stored.name_any(),
-                    cluster.name
-                );
-                let event = ClusterEvent::new(EventReason::CertificateRenewed, note);
-                self.context
-                    .events
-                    .publish(&object_reference(resource), event);
-            }
-        }
-        let mut repaired = (*stored).clone();
-        repaired.data.get_or_insert_default().extend(missing);
-        application::validate_secret(&repaired)?;
-        self.last_known_secrets.application = application::credentials(&repaired);
-        Ok(())
-    }
-}
-
-/// Fails if the CA certificate has expired or cannot be parsed.
-pub(super) fn check_ca_expiry(
-    ca: &CertificateAndKey,
-    cluster: &ValidatedCluster,
-    now: OffsetDateTime,
-) -> Result<(), ReconcileError> {
-    let secret = names::ca_secret(&cluster.name);
-    match pki::expired_at(&ca.certificate, now) {
-        Ok(None) => Ok(()),
-        Ok(Some(since)) => Err(ReconcileError::CaExpired {
-            secret,
-            namespace: cluster.namespace.clone(),
-            since,
-        }),
-        Err(source) => Err(ReconcileError::Certificate { secret, source }),
-    }
-}
-
-/// Patches only `ca.crt`, because the user may have edited the other keys.
-async fn patch_ca_certificate(
-    client: &Client,
-    cluster: &ValidatedCluster,
-    ca_certificate: &str,
-) -> Result<(), ReconcileError> {
-    let name = names::app_secret(&cluster.name);
-    let api: Api<Secret> = Api::namespaced(client.clone(), &cluster.namespace);
-    let patch = json!({"data": {layout::TLS_CA: ByteString(ca_certificate.as_bytes().to_vec())}});
-    let params = PatchParams {
-        field_manager: Some(FieldManager::Secrets.name().to_owned()),
-        ..PatchParams::default()
-    };
-    match api.patch(&name, &params, &Patch::Merge(patch)).await {
-        Ok(_) => Ok(()),
-        Err(source) => Err(ReconcileError::Api {
-            verb: "update",
-            kind: "Secret",
-            name,
-            source: Box::new(source),
-        }),
+        let certificates_result =
+            reconcile_certificates(pass, applier, valid_spec, objects, issuer).await;
+        let ca_validity = check_ca_expiry(ca, cluster, now);
+        let results = [
+            certificates_result,
+            application,
+            ca_validity,
+            repaired,
+            server_result,
+            source_result,
+        ];
+        results.into_iter().filter_map(Result::err).collect()
     }
 }
 
@@ -225,12 +88,7 @@ pub(super) async fn fetch_secret(
     let api: Api<Secret> = Api::namespaced(client.clone(), &cluster.namespace);
     let read = api.get_opt(name).await;
     read.map(|secret| secret.map(Arc::new))
-        .map_err(|source| ReconcileError::Api {
-            verb: "read",
-            kind: "Secret",
-            name: name.to_owned(),
-            source: Box::new(source),
-        })
+        .map_err(|source| ReconcileError::api("read", "Secret", name, source))
 }
 
 /// Accepts a Secret only if this cluster or the adopted one created it. Any other Secret has a key
@@ -264,19 +122,14 @@ pub(super) fn check_ownership<'a>(
 }
 
 /// Creates a Secret, or returns the existing one.
-async fn create_or_get(
-    client: &Client,
-    resource: &MySQLCluster,
+pub(super) async fn create_or_get(
+    pass: Pass<'_>,
     desired: Secret,
 ) -> Result<Secret, ReconcileError> {
     let name = desired.name_any();
-    let api: Api<Secret> =
-        Api::namespaced(client.clone(), &desired.namespace().unwrap_or_default());
-    let to_error = |verb: &'static str, source: kube::Error| ReconcileError::Api {
-        verb,
-        kind: "Secret",
-        name: name.clone(),
-        source: Box::new(source),
+    let api: Api<Secret> = pass.api();
+    let to_error = |verb: &'static str, source: kube::Error| {
+        ReconcileError::api(verb, "Secret", &name, source)
     };
     let params = PostParams {
         field_manager: Some(FieldManager::Secrets.name().to_owned()),
@@ -289,7 +142,7 @@ async fn create_or_get(
                 .get(&name)
                 .await
                 .map_err(|source| to_error("read", source))?;
-            check_ownership(&existing, &own_and_adopted_uids(resource))?;
+            check_ownership(&existing, &own_and_adopted_uids(pass.resource))?;
             Ok(existing)
         }
         Err(source) => Err(to_error("create", source)),
@@ -321,6 +174,7 @@ pub(super) fn secret_value(secret: &Secret, key: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
     fn secret(creator_uid: Option<&str>, owners: &serde_json::Value) -> Secret {
         let label =

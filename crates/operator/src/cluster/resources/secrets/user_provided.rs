@@ -12,8 +12,7 @@ use manifests::{FieldManager, labels};
 use serde_json::json;
 use wire::layout;
 
-use super::application;
-use super::secret_value;
+use super::{application, secret_value};
 use crate::cluster::resources::error::ReconcileError;
 
 /// Whether the Secret was not created for any MySQLCluster.
@@ -59,12 +58,12 @@ pub(crate) async fn validate_and_add_ca(
     let params = PatchParams::apply(field_manager);
     match api.patch(&name, &params, &Patch::Apply(&desired)).await {
         Ok(_) => Ok(()),
-        Err(source) => Err(ReconcileError::Api {
-            verb: "add ca.crt to",
-            kind: "Secret",
-            name,
-            source: Box::new(source),
-        }),
+        Err(source) => Err(ReconcileError::api(
+            "add ca.crt to",
+            "Secret",
+            &name,
+            source,
+        )),
     }
 }
 

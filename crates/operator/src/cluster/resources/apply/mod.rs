@@ -1,0 +1,530 @@
+//! Server-side apply of one object, skipped if the operator's fields already match.
+//!
+//! The first attempt is not forced. On a conflict, the table in `manifests::field_manager` decides
+//! whether each field is taken over or yielded. Fields that admission mutates are yielded. Yielded
+//! fields are remembered and writes are rate limited to avoid update loops.
+
+pub(super) mod name_conflicts;
+pub(super) mod prune;
+pub(super) mod repair;
+pub(super) mod update_loops;
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::time::Duration;
+
+use k8s_openapi::NamespaceResourceScope;
+use kube::api::{Patch, PatchParams};
+use kube::{Api, Resource, ResourceExt};
+use manifests::{ConflictPolicy, FieldManager, field_manager};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+use tokio::time::Instant;
+
+use super::error::ReconcileError;
+use super::pass::Pass;
+use crate::events::{ClusterEvent, EventReason};
+use crate::k8s::compare::{differences, matches_desired, remove_field};
+use crate::k8s::conflict::{
+    ADMISSION_MANAGER, ApplyConflict, ConflictingField, conflicting_fields, last_external_manager,
+    last_manager_sentence,
+};
+use crate::k8s::labels;
+use crate::k8s::write_limits::ObjectPath;
+use name_conflicts::get_checking_name_conflict;
+
+/// How long to wait before trying to apply a yielded field again.
+const YIELD_RETRY_INTERVAL: Duration = Duration::from_mins(10);
+/// How long to wait for the watch to deliver a write before repeating it.
+const MAX_WATCH_LAG: Duration = Duration::from_secs(5);
+
+struct YieldedFields {
+    digest: String,
+    conflict: ApplyConflict,
+    since: Instant,
+}
+
+struct LastWrite {
+    digest: String,
+    version: String,
+    at: Instant,
+}
+
+/// The fields that differed from the desired state.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct FieldDrift {
+    pub fields: Vec<String>,
+    /// The last external field manager, if `managedFields` lists one.
+    pub last_manager: Option<String>,
+}
+
+/// Applies objects, and remembers the results of earlier requests by kind and name.
+#[derive(Default)]
+pub(super) struct Applier {
+    yielded: BTreeMap<String, YieldedFields>,
+    written: BTreeMap<String, LastWrite>,
+    reverted_drift: BTreeMap<String, FieldDrift>,
+}
+
+impl Applier {
+    /// Checks an object for a name conflict and applies it.
+    pub(super) async fn reconcile_object<K>(
+        &mut self,
+        pass: Pass<'_>,
+        manager: FieldManager,
+        desired: &K,
+        cached: Option<Arc<K>>,
+    ) -> Result<(), ReconcileError>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
+            + Serialize
+            + DeserializeOwned
+            + Clone
+            + Debug,
+    {
+        let live = get_checking_name_conflict(pass, desired, cached).await?;
+        self.apply_and_report(pass, manager, desired, live).await
+    }
+
+    /// Applies an object and reports the outcome.
+    pub(super) async fn apply_and_report<K>(
+        &mut self,
+        pass: Pass<'_>,
+        manager: FieldManager,
+        desired: &K,
+        live: Option<Arc<K>>,
+    ) -> Result<(), ReconcileError>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
+            + Serialize
+            + DeserializeOwned
+            + Clone
+            + Debug,
+    {
+        let applied = self.apply(pass, manager, desired, live).await?;
+        report_outcome(pass, kind::<K>(), &desired.name_any(), &applied);
+        Ok(())
+    }
+
+    /// Applies an object if any of the operator's fields differ from the desired state.
+    pub(super) async fn apply<K>(
+        &mut self,
+        pass: Pass<'_>,
+        manager: FieldManager,
+        desired: &K,
+        live: Option<Arc<K>>,
+    ) -> Result<ApplyOutcome, ReconcileError>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
+            + Serialize
+            + DeserializeOwned
+            + Clone
+            + Debug,
+    {
+        let kind: &'static str = kind::<K>();
+        let name = desired.name_any();
+        let object = format!("{kind} {name}");
+        if let Some(owner) = live
+            .as_deref()
+            .and_then(|live| foreign_controller(live, desired))
+        {
+            return Err(ReconcileError::ForeignOwner { kind, name, owner });
+        }
+        let mut value = to_manifest(desired);
+        let digest = digest(&value);
+        set_applied_hash(&mut value, &digest);
+        let live_value = live
+            .as_deref()
+            .map(|live| serde_json::to_value(live).unwrap_or_default());
+        if live_value
+            .as_ref()
+            .is_some_and(|live| matches_desired(live, &value))
+        {
+            self.yielded.remove(&object);
+            return Ok(ApplyOutcome::Unchanged);
+        }
+        self.omit_yielded_fields(&object, &digest, &mut value);
+        let differing = live_value.as_ref().map(|live| differences(live, &value));
+        let version = live.as_deref().and_then(ResourceExt::resource_version);
+        if differing.as_ref().is_some_and(Vec::is_empty)
+            || self.is_awaiting_watch(&object, &digest, version.as_deref())
+        {
+            return Ok(ApplyOutcome::Unchanged);
+        }
+        let same_spec = live
+            .as_deref()
+            .is_some_and(|live| live.annotations().get(labels::APPLIED_HASH) == Some(&digest));
+        let request: ApplyRequest<K> = ApplyRequest {
+            api: Api::namespaced(
+                pass.context.client.clone(),
+                &desired.namespace().unwrap_or_default(),
+            ),
+            kind,
+            name,
+            object,
+            digest,
+            manager,
+        };
+        let fields = differing.unwrap_or_default();
+        if let Some(delay) = apply_delay(pass, desired, live.as_deref()) {
+            return Err(ReconcileError::RateLimited {
+                kind,
+                name: request.name,
+                fields,
+                delay,
+            });
+        }
+        let (applied, conflicts) = request.apply(self, value).await?;
+        request.release_legacy_managers(&applied).await?;
+        let last_manager = last_external_manager(applied.managed_fields()).map(str::to_owned);
+        let drift = FieldDrift {
+            fields,
+            last_manager,
+        };
+        if same_spec {
+            self.reverted_drift.insert(request.object, drift.clone());
+        }
+        Ok(match live {
+            _ if !conflicts.is_empty() => ApplyOutcome::Conflicts(conflicts),
+            None => ApplyOutcome::Created,
+            Some(_) if same_spec => ApplyOutcome::Reverted(drift),
+            Some(_) => ApplyOutcome::Updated(drift),
+        })
+    }
+
+    /// Returns the unresolved field conflicts.
+    pub(super) fn conflicts(&self) -> impl Iterator<Item = &ApplyConflict> {
+        self.yielded.values().map(|yielded| &yielded.conflict)
+    }
+
+    /// Returns the drift that was last reverted in an object.
+    pub(super) fn reverted_drift(&self, kind: &str, name: &str) -> Option<&FieldDrift> {
+        self.reverted_drift.get(&format!("{kind} {name}"))
+    }
+
+    /// Whether the same content was just written and the cache does not show it yet.
+    fn is_awaiting_watch(&self, object: &str, digest: &str, live: Option<&str>) -> bool {
+        self.written.get(object).is_some_and(|written| {
+            let number = |version: &str| version.parse::<u64>().unwrap_or(0);
+            let behind = live.is_none_or(|live| number(live) < number(&written.version));
+            written.digest == digest && behind && written.at.elapsed() < MAX_WATCH_LAG
+        })
+    }
+
+    /// Adds to the fields that were already yielded for the same desired state.
+    fn record_yielded(&mut self, object: &str, digest: &str, mut conflict: ApplyConflict) {
+        let previous = self.yielded.remove(object);
+        let unresolved = previous.filter(|previous| previous.digest == digest);
+        for conflicting in unresolved
+            .into_iter()
+            .flat_map(|previous| previous.conflict.fields)
+        {
+            if conflict
+                .fields
+                .iter()
+                .all(|other| other.field != conflicting.field)
+            {
+                conflict.fields.push(conflicting);
+            }
+        }
+        let entry = YieldedFields {
+            digest: digest.to_owned(),
+            conflict,
+            since: Instant::now(),
+        };
+        self.yielded.insert(object.to_owned(), entry);
+    }
+
+    /// Removes the fields that were recently yielded for the same desired state.
+    fn omit_yielded_fields(&self, object: &str, digest: &str, value: &mut Value) {
+        let recent = self.yielded.get(object).filter(|yielded| {
+            yielded.digest == digest && yielded.since.elapsed() < YIELD_RETRY_INTERVAL
+        });
+        for conflicting in recent.iter().flat_map(|yielded| &yielded.conflict.fields) {
+            // An absent field cannot conflict.
+            let _removed = remove_field(value, &conflicting.field);
+        }
+    }
+}
+
+/// The outcome of applying an object.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum ApplyOutcome {
+    /// Nothing was written.
+    Unchanged,
+    /// The object was missing and was created.
+    Created,
+    /// The desired state changed and the object was updated.
+    Updated(FieldDrift),
+    /// An external change was reverted.
+    Reverted(FieldDrift),
+    /// Conflicting fields were taken over or yielded.
+    Conflicts(Vec<ApplyConflict>),
+}
+
+impl ApplyOutcome {
+    /// Returns the last external field manager if the object was updated.
+    pub(super) fn last_manager(&self) -> Option<&str> {
+        match self {
+            Self::Updated(drift) | Self::Reverted(drift) => drift.last_manager.as_deref(),
+            Self::Unchanged | Self::Created | Self::Conflicts(_) => None,
+        }
+    }
+}
+
+/// Like [`Pass::write_delay`], but uses the higher limit if the object is missing.
+fn apply_delay<K>(pass: Pass<'_>, desired: &K, live: Option<&K>) -> Option<Duration>
+where
+    K: Resource<DynamicType = ()>,
+{
+    let writes = &pass.context.metrics.writes;
+    match live {
+        Some(_) => pass.write_delay(desired),
+        None => writes.recreate_delay(&ObjectPath::from_object(desired), Instant::now()),
+    }
+}
+
+/// Publishes the Events for an apply outcome and counts field conflicts.
+pub(super) fn report_outcome(pass: Pass<'_>, kind: &str, name: &str, applied: &ApplyOutcome) {
+    let emit = |reason: EventReason, note: String| pass.publish(ClusterEvent::new(reason, note));
+    match applied {
+        ApplyOutcome::Unchanged | ApplyOutcome::Updated(_) => {}
+        ApplyOutcome::Created => emit(
+            EventReason::ObjectCreated,
+            format!("Created {kind} {name}."),
+        ),
+        ApplyOutcome::Reverted(drift) => {
+            emit(EventReason::FieldPutBack, revert_message(kind, name, drift));
+        }
+        ApplyOutcome::Conflicts(conflicts) => {
+            for conflict in conflicts {
+                for conflicting in &conflict.fields {
+                    pass.context.metrics.count_field_conflict(
+                        conflict.kind,
+                        &conflicting.field,
+                        &conflicting.manager,
+                        conflict.decision,
+                    );
+                }
+                let reason = match conflict.decision {
+                    ConflictPolicy::Take => EventReason::FieldTaken,
+                    ConflictPolicy::Yield => EventReason::FieldConflict,
+                };
+                emit(reason, conflict.message());
+            }
+        }
+    }
+}
+
+/// Describes a reverted change and where to configure the object instead.
+fn revert_message(kind: &str, name: &str, drift: &FieldDrift) -> String {
+    let fields = drift.fields.join(", ");
+    let manager_note = last_manager_sentence(drift.last_manager.as_deref());
+    let hint = match field_manager::configured_in(kind) {
+        Some(hint) => format!(" This object is configured in {hint}."),
+        None => String::new(),
+    };
+    format!("Reverted an external change to {fields} of {kind} {name}.{manager_note}{hint}")
+}
+
+/// A server-side apply request for one object.
+struct ApplyRequest<K> {
+    api: Api<K>,
+    kind: &'static str,
+    name: String,
+    object: String,
+    digest: String,
+    manager: FieldManager,
+}
+
+impl<K: Resource<DynamicType = ()> + DeserializeOwned + Serialize + Clone + Debug> ApplyRequest<K> {
+    /// Returns the updated object and the field conflicts that occurred.
+    async fn apply(
+        &self,
+        applier: &mut Applier,
+        mut value: Value,
+    ) -> Result<(K, Vec<ApplyConflict>), ReconcileError> {
+        let unforced = PatchParams::apply(self.manager.name());
+        let (applied, conflicting) = match self.patch(&value, &unforced).await {
+            Ok(applied) => (applied, Vec::new()),
+            Err(kube::Error::Api(status)) if status.code == 409 => {
+                let conflicting = conflicting_fields(&status);
+                if conflicting.is_empty() {
+                    return Err(self.api_error(kube::Error::Api(status)));
+                }
+                let yielded = |conflicting: &&ConflictingField| {
+                    conflicting.decision(self.kind) == Some(ConflictPolicy::Yield)
+                };
+                for conflicting in conflicting.iter().filter(yielded) {
+                    let _removed = remove_field(&mut value, &conflicting.field);
+                }
+                // Yielded fields were removed above, so forcing takes over only the others.
+                let params = if conflicting.iter().all(|conflicting| yielded(&conflicting)) {
+                    unforced
+                } else {
+                    unforced.force()
+                };
+                let applied = self.patch(&value, &params).await;
+                (applied.map_err(|error| self.api_error(error))?, conflicting)
+            }
+            Err(error) => return Err(self.api_error(error)),
+        };
+        let written = LastWrite {
+            digest: self.digest.clone(),
+            version: applied.resource_version().unwrap_or_default(),
+            at: Instant::now(),
+        };
+        applier.written.insert(self.object.clone(), written);
+        let conflicts = self.group_conflicts(&conflicting, mutated_fields(&applied, &value));
+        if let Some(conflict) = conflicts
+            .iter()
+            .find(|c| c.decision == ConflictPolicy::Yield)
+        {
+            applier.record_yielded(&self.object, &self.digest, conflict.clone());
+        }
+        Ok((applied, conflicts))
+    }
+
+    async fn patch(&self, value: &Value, params: &PatchParams) -> Result<K, kube::Error> {
+        self.api
+            .patch(&self.name, params, &Patch::Apply(value))
+            .await
+    }
+
+    /// Groups conflicting fields by their resolution.
+    fn group_conflicts(
+        &self,
+        fields: &[ConflictingField],
+        rewritten: Vec<ConflictingField>,
+    ) -> Vec<ApplyConflict> {
+        let of = |decision: ConflictPolicy| -> Vec<ConflictingField> {
+            let fields = fields
+                .iter()
+                .filter(|fields| fields.decision(self.kind) == Some(decision));
+            fields.cloned().collect()
+        };
+        let taken = of(ConflictPolicy::Take);
+        let mut yielded = of(ConflictPolicy::Yield);
+        yielded.extend(rewritten);
+        [
+            (ConflictPolicy::Take, taken),
+            (ConflictPolicy::Yield, yielded),
+        ]
+        .into_iter()
+        .filter(|(_, fields)| !fields.is_empty())
+        .map(|(decision, fields)| ApplyConflict {
+            kind: self.kind,
+            name: self.name.clone(),
+            fields,
+            decision,
+        })
+        .collect()
+    }
+
+    /// Releases fields owned by the field managers of other operator versions.
+    async fn release_legacy_managers(&self, applied: &K) -> Result<(), ReconcileError> {
+        for entry in applied.managed_fields() {
+            let manager = entry.manager.as_deref().unwrap_or_default();
+            let applies = entry.operation.as_deref() == Some("Apply");
+            if !applies
+                || entry.subresource.is_some()
+                || !FieldManager::is_obsolete(manager, self.kind)
+            {
+                continue;
+            }
+            let empty_patch = json!({
+                "apiVersion": K::api_version(&()), "kind": K::kind(&()),
+                "metadata": {"name": self.name, "uid": applied.uid()},
+            });
+            let params = PatchParams::apply(manager);
+            let released = self
+                .api
+                .patch(&self.name, &params, &Patch::Apply(&empty_patch))
+                .await;
+            released.map_err(|error| self.api_error(error))?;
+        }
+        Ok(())
+    }
+
+    fn api_error(&self, error: kube::Error) -> ReconcileError {
+        ReconcileError::api("apply", self.kind, &self.name, error)
+    }
+}
+
+/// Returns the fields that admission mutated during the write.
+fn mutated_fields<K: Serialize>(applied: &K, value: &Value) -> Vec<ConflictingField> {
+    let applied = serde_json::to_value(applied).unwrap_or_default();
+    differences(&applied, value)
+        .into_iter()
+        .map(|field| ConflictingField {
+            field,
+            manager: ADMISSION_MANAGER.to_owned(),
+        })
+        .collect()
+}
+
+/// Returns the kind, such as `Service`, as a static string.
+pub(super) fn kind<K: Resource<DynamicType = ()>>() -> &'static str {
+    match K::kind(&()) {
+        std::borrow::Cow::Borrowed(kind) => kind,
+        std::borrow::Cow::Owned(_) => "object",
+    }
+}
+
+/// Returns the live object's controller if it is not this cluster.
+fn foreign_controller<K: ResourceExt>(live: &K, desired: &K) -> Option<String> {
+    let cluster_uid = desired
+        .owner_references()
+        .first()
+        .map(|owner| owner.uid.as_str());
+    let controller = live
+        .owner_references()
+        .iter()
+        .find(|owner| owner.controller == Some(true))?;
+    let other = cluster_uid.is_some_and(|cluster_uid| cluster_uid != controller.uid);
+    other.then(|| format!("{} {}", controller.kind, controller.name))
+}
+
+/// Serializes an object with `apiVersion` and `kind`, and without its status.
+fn to_manifest<K: Resource<DynamicType = ()> + Serialize>(object: &K) -> Value {
+    let mut value = serde_json::to_value(object).unwrap_or_default();
+    value["apiVersion"] = json!(K::api_version(&()));
+    value["kind"] = json!(K::kind(&()));
+    if let Some(fields) = value.as_object_mut() {
+        fields.remove("status");
+    }
+    value
+}
+
+/// Serializes an object for server-side apply, including the applied-hash annotation.
+pub fn to_apply_patch<K: Resource<DynamicType = ()> + Serialize>(object: &K) -> Value {
+    let mut value = to_manifest(object);
+    let digest = digest(&value);
+    set_applied_hash(&mut value, &digest);
+    value
+}
+
+/// Whether `desired` is the state that was last applied to `live`.
+pub(super) fn is_applied<K>(live: &K, desired: &K) -> bool
+where
+    K: Resource<DynamicType = ()> + Serialize,
+{
+    live.annotations().get(labels::APPLIED_HASH) == Some(&digest(&to_manifest(desired)))
+}
+
+fn digest(value: &Value) -> String {
+    let bytes = serde_json::to_vec(value).unwrap_or_default();
+    let hash = Sha256::digest(bytes);
+    let short = hash
+        .iter()
+        .take(8)
+        .fold(0_u64, |sum, byte| sum << 8 | u64::from(*byte));
+    format!("{short:016x}")
+}
+
+fn set_applied_hash(value: &mut Value, digest: &str) {
+    value["metadata"]["annotations"][labels::APPLIED_HASH] = json!(digest);
+}

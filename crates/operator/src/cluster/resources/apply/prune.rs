@@ -1,0 +1,137 @@
+//! Deletes owned objects that are no longer desired. Candidates are found by label, ownership is
+//! confirmed with a live read, and the deletion is conditional on the UID and resource version.
+//! Pods and PVCs have their own rules and are not pruned.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+use std::sync::Arc;
+
+use k8s_openapi::NamespaceResourceScope;
+use kube::api::{DeleteParams, Preconditions};
+use kube::{Api, Resource, ResourceExt};
+use manifests::names;
+use serde::de::DeserializeOwned;
+
+use super::kind;
+use crate::cluster::resources::error::ReconcileError;
+use crate::cluster::resources::game_days;
+use crate::cluster::resources::owned_objects::OwnedObjects;
+use crate::cluster::resources::pass::Pass;
+use crate::cluster::resources::validated_spec::ValidatedSpec;
+use crate::events::{ClusterEvent, EventReason};
+use crate::k8s::ownership::is_owned_by;
+
+/// Prunes each kind independently.
+pub(crate) async fn prune_objects(
+    pass: Pass<'_>,
+    valid_spec: &ValidatedSpec,
+    objects: &OwnedObjects,
+) -> Result<(), ReconcileError> {
+    let cluster = &valid_spec.cluster;
+    let manifests::Services {
+        headless,
+        primary,
+        replica,
+    } = manifests::services(cluster);
+    let services = [headless, primary, replica].map(|service| service.name_any());
+    let name = &cluster.name;
+    let instances = objects.ordinals.iter();
+    let mut secrets: Vec<String> = instances
+        .map(|ordinal| names::tls_secret(name, *ordinal))
+        .collect();
+    secrets.extend([names::ca_secret(name), names::app_secret(name)]);
+    if game_days::are_allowed(valid_spec, pass.context.game_days) {
+        secrets.push(names::game_day_secret(name));
+    }
+    let archiver = cluster.backup.as_ref().map(|_| names::archiver(name));
+    secrets.extend(
+        cluster
+            .backup
+            .as_ref()
+            .map(|_| names::backup_tls_secret(name)),
+    );
+    let services = services.into_iter().chain(archiver.clone());
+    let pdb = objects.desired_pdb(valid_spec).map(|pdb| pdb.name_any());
+    let config = manifests::config_map(cluster).name_any();
+    for result in [
+        prune_except(pass, &objects.services, services).await,
+        prune_except(pass, &objects.secrets, secrets).await,
+        prune_except(pass, &objects.config_maps, [config]).await,
+        prune_except(pass, &objects.pdbs, pdb).await,
+        prune_except(pass, &objects.deployments, archiver).await,
+    ] {
+        result?;
+    }
+    Ok(())
+}
+
+/// Deletes the owned objects whose names are not in `desired`.
+async fn prune_except<K>(
+    pass: Pass<'_>,
+    cached: &BTreeMap<String, Arc<K>>,
+    desired: impl IntoIterator<Item = String>,
+) -> Result<(), ReconcileError>
+where
+    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
+        + DeserializeOwned
+        + Clone
+        + Debug,
+{
+    let desired: BTreeSet<String> = desired.into_iter().collect();
+    let mut outcome = Ok(());
+    for (name, object) in cached.iter().filter(|(name, _)| !desired.contains(*name)) {
+        if !is_owned_by(&**object, pass.uid) {
+            continue;
+        }
+        match delete_if_owned::<K>(pass, name, object.uid()).await {
+            Ok(false) => {}
+            Ok(true) => {
+                let note = format!(
+                    "Deleted {} {name}, which the cluster no longer needs.",
+                    kind::<K>()
+                );
+                let event = ClusterEvent::new(EventReason::ObjectDeleted, note);
+                pass.publish(event);
+            }
+            Err(error) => outcome = Err(error),
+        }
+    }
+    outcome
+}
+
+/// Deletes the object if it still has this UID and belongs to the cluster.
+async fn delete_if_owned<K>(
+    pass: Pass<'_>,
+    name: &str,
+    uid: Option<String>,
+) -> Result<bool, ReconcileError>
+where
+    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
+        + DeserializeOwned
+        + Clone
+        + Debug,
+{
+    let to_error = |verb: &'static str, source: kube::Error| {
+        ReconcileError::api(verb, kind::<K>(), name, source)
+    };
+    let api: Api<K> = pass.api();
+    let live = api.get_opt(name).await;
+    let Some(live) = live.map_err(|error| to_error("read", error))? else {
+        return Ok(false);
+    };
+    if !is_owned_by(&live, pass.uid)
+        || live.uid() != uid
+        || live.meta().deletion_timestamp.is_some()
+    {
+        return Ok(false);
+    }
+    let params = DeleteParams::default().preconditions(Preconditions {
+        uid,
+        resource_version: live.resource_version(),
+    });
+    match api.delete(name, &params).await {
+        Ok(_) => Ok(true),
+        Err(kube::Error::Api(status)) if status.code == 404 => Ok(false),
+        Err(error) => Err(to_error("delete", error)),
+    }
+}

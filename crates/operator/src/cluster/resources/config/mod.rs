@@ -1,0 +1,159 @@
+//! Reconciles the `my.cnf` ConfigMap, which also stores the accepted image. One write therefore
+//! changes both, and a new leader continues with the same pair.
+
+pub(super) mod option_file;
+pub(super) mod validation;
+
+use std::sync::Arc;
+
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::{Api, ResourceExt};
+use manifests::{FieldManager, ValidatedCluster, names, parse_user_config};
+use wire::layout::MY_CNF_FILE;
+
+use super::apply::Applier;
+use super::error::ReconcileError;
+use super::images::{matches_spec, mysqld_image};
+use super::owned_objects::OwnedObjects;
+use super::pass::Pass;
+use super::validated_spec::ValidatedSpec;
+use crate::k8s::ownership::is_created_by;
+
+/// ConfigMap annotation with the image of new Pods.
+const ACCEPTED_IMAGE: &str = "mysql.katazuke.dev/accepted-image";
+/// ConfigMap annotation with the `ImageHistory` as JSON.
+const IMAGE_HISTORY: &str = "mysql.katazuke.dev/image-history";
+
+pub(super) async fn reconcile_config_map(
+    pass: Pass<'_>,
+    applier: &mut Applier,
+    valid_spec: &ValidatedSpec,
+    objects: &OwnedObjects,
+) -> Result<(), ReconcileError> {
+    let mut desired = manifests::config_map(&valid_spec.cluster);
+    let history = serde_json::to_string(&valid_spec.images).unwrap_or_default();
+    desired.annotations_mut().extend([
+        (ACCEPTED_IMAGE.to_owned(), valid_spec.cluster.image.clone()),
+        (IMAGE_HISTORY.to_owned(), history),
+    ]);
+    let live = objects.config_maps.get(&desired.name_any()).cloned();
+    applier
+        .reconcile_object(pass, FieldManager::Config, &desired, live)
+        .await
+}
+
+/// Keeps the previous settings and image in the spec until the ConfigMap has the new ones. A
+/// Pod restarted earlier would get the old settings with the new spec hash, and would not be
+/// restarted again.
+pub(super) async fn spec_with_stored_config(
+    pass: Pass<'_>,
+    valid_spec: Option<Arc<ValidatedSpec>>,
+    last_spec: Option<&ValidatedSpec>,
+    errors: &mut Vec<ReconcileError>,
+) -> Option<Arc<ValidatedSpec>> {
+    let valid_spec = valid_spec?;
+    let desired = &valid_spec.cluster;
+    let is_desired = |spec: &ValidatedSpec| {
+        spec.cluster.config == desired.config && spec.cluster.image == desired.image
+    };
+    let read = |map: &ConfigMap| stored_spec(pass, desired, Some(map));
+    let name = names::config_map(&desired.name);
+    let cached = cached_config_map(pass).as_deref().map(read);
+    if pass.resource.spec.paused || cached.as_ref().is_some_and(is_desired) {
+        return Some(valid_spec);
+    }
+    // The cache may not show the latest write yet.
+    let api: Api<ConfigMap> = pass.api();
+    let actual = match api.get_opt(&name).await {
+        Ok(live) => live.filter(has_my_cnf).as_ref().map(read),
+        // Fall back to the cached version.
+        Err(_) => cached,
+    };
+    if actual.as_ref().is_some_and(is_desired) {
+        return Some(valid_spec);
+    }
+    let previous = match last_spec {
+        Some(previous) => Some(previous.clone()),
+        // All Pods already have these settings, so the ConfigMap was modified externally.
+        None if all_pods_created_from(pass, &valid_spec) => None,
+        None => actual,
+    };
+    let Some(previous) = previous.filter(|previous| !is_desired(previous)) else {
+        return Some(valid_spec);
+    };
+    errors.push(ReconcileError::SettingsWait { config_map: name });
+    Some(Arc::new(previous.with_other_fields_of(desired)))
+}
+
+fn all_pods_created_from(pass: Pass<'_>, valid_spec: &ValidatedSpec) -> bool {
+    let pods = pass.instance_pods();
+    !pods.is_empty()
+        && pods.iter().all(|(ordinal, pod)| {
+            valid_spec.has_spec_hash(pass.resource, *ordinal, manifests::spec_hash(pod))
+        })
+}
+
+/// Whether any settings were accepted before.
+pub(super) fn has_previous_config(pass: Pass<'_>, last_spec: Option<&ValidatedSpec>) -> bool {
+    last_spec.is_some() || cached_config_map(pass).is_some()
+}
+
+/// Returns the spec with the settings and image currently in effect. Rejected ones stay
+/// rejected while no instance is running.
+pub(super) fn previous_spec(
+    pass: Pass<'_>,
+    last_spec: Option<&ValidatedSpec>,
+    desired: &ValidatedCluster,
+) -> ValidatedSpec {
+    match last_spec {
+        Some(valid_spec) => valid_spec.clone(),
+        None => stored_spec(pass, desired, cached_config_map(pass).as_deref()),
+    }
+}
+
+fn cached_config_map(pass: Pass<'_>) -> Option<Arc<ConfigMap>> {
+    let name = names::config_map(&pass.key.name);
+    let map = pass.context.caches.config_maps.get(pass.key, &name);
+    map.filter(|map| has_my_cnf(map))
+}
+
+/// Returns `desired` with the stored settings and image. If an older operator wrote the
+/// ConfigMap or it is missing, the image comes from the Pods.
+fn stored_spec(
+    pass: Pass<'_>,
+    desired: &ValidatedCluster,
+    map: Option<&ConfigMap>,
+) -> ValidatedSpec {
+    let mut spec = ValidatedSpec::new(desired.clone(), pass.context.agent_image.clone());
+    if let Some(my_cnf) = map.and_then(stored_my_cnf) {
+        spec.cluster.config = parse_user_config(my_cnf);
+    }
+    let map = map.filter(|map| is_created_by(*map, pass.uid));
+    let annotation = |key| map?.annotations().get(key);
+    let history = annotation(IMAGE_HISTORY).and_then(|text| serde_json::from_str(text).ok());
+    spec.images = history.unwrap_or_default();
+    let image = annotation(ACCEPTED_IMAGE).cloned();
+    if let Some(image) = image.or_else(|| other_image_of_pods(pass, &spec)) {
+        spec.cluster.image = image;
+    }
+    spec
+}
+
+/// Returns a Pod's image, unless any Pod has the image of `spec`.
+fn other_image_of_pods(pass: Pass<'_>, spec: &ValidatedSpec) -> Option<String> {
+    let pods = pass.instance_pods();
+    let is_in_use = pods.iter().any(|(ordinal, pod)| {
+        mysqld_image(pod) == Some(&spec.cluster.image)
+            || matches_spec(spec, pass.resource, *ordinal, pod)
+    });
+    let (_, pod) = pods.first().filter(|_| !is_in_use)?;
+    mysqld_image(pod).map(str::to_owned)
+}
+
+fn stored_my_cnf(map: &ConfigMap) -> Option<&str> {
+    map.data.as_ref()?.get(MY_CNF_FILE).map(String::as_str)
+}
+
+fn has_my_cnf(map: &ConfigMap) -> bool {
+    stored_my_cnf(map).is_some()
+}

@@ -1,0 +1,65 @@
+//! The inputs that every step of a pass shares.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::MySQLCluster;
+use k8s_openapi::NamespaceResourceScope;
+use k8s_openapi::api::core::v1::Pod;
+use katazuke_core::record::Ordinal;
+use kube::{Api, Resource};
+use tokio::time::Instant;
+
+use crate::cluster::ordinal::parse_ordinal;
+use crate::context::{Context, object_reference};
+use crate::events::ClusterEvent;
+use crate::k8s::cache::ClusterKey;
+use crate::k8s::ownership::is_created_by;
+use crate::k8s::write_limits::ObjectPath;
+
+/// The cluster as a pass read it, and access to the API server, the caches and Events.
+#[derive(Clone, Copy)]
+pub(super) struct Pass<'a> {
+    pub context: &'a Context,
+    pub key: &'a ClusterKey,
+    pub uid: &'a str,
+    pub resource: &'a MySQLCluster,
+}
+
+impl Pass<'_> {
+    pub(super) fn api<K>(self) -> Api<K>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>,
+    {
+        Api::namespaced(self.context.client.clone(), &self.key.namespace)
+    }
+
+    pub(super) fn publish(self, event: ClusterEvent) {
+        self.context
+            .events
+            .publish(&object_reference(self.resource), event);
+    }
+
+    /// Returns the delay until `object` may be written, or `None` if it may be written now.
+    pub(super) fn write_delay<K: Resource<DynamicType = ()>>(self, object: &K) -> Option<Duration> {
+        let writes = &self.context.metrics.writes;
+        writes.write_delay(&ObjectPath::from_object(object), Instant::now())
+    }
+
+    pub(super) fn instance_pods(self) -> Vec<(Ordinal, Arc<Pod>)> {
+        let pods = self.context.caches.pods.for_cluster(self.key).into_iter();
+        pods.filter(|(_, pod)| is_created_by(&**pod, self.uid))
+            .filter_map(|(name, pod)| Some((parse_ordinal(&self.key.name, &name)?, pod)))
+            .collect()
+    }
+}
+
+/// Whether the cluster has ever had a primary. If so, a name conflict does not stop its other
+/// objects from being reconciled.
+pub(crate) fn is_bootstrapped(cluster: &MySQLCluster) -> bool {
+    let ha = cluster
+        .status
+        .as_ref()
+        .and_then(|status| status.ha.as_ref());
+    ha.is_some_and(|ha| ha.primary.is_some())
+}

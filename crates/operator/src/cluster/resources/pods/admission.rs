@@ -1,0 +1,109 @@
+//! Has the API server check a changed Pod in a dry run, before any instance is restarted for it.
+
+use api::{ContainerResources, PodTemplate};
+use k8s_openapi::api::core::v1::Pod;
+use kube::api::PostParams;
+use kube::{Api, ResourceExt};
+use manifests::{FieldManager, ValidatedCluster};
+
+use crate::cluster::resources::error::ReconcileError;
+use crate::cluster::resources::images::matches_spec;
+use crate::cluster::resources::pass::Pass;
+use crate::cluster::resources::spec_review::SpecReview;
+use crate::cluster::resources::validated_spec::ValidatedSpec;
+use crate::k8s::api_error::is_namespace_terminating;
+
+/// The last Pod settings that the API server is known to admit. A new leader starts without them.
+struct AdmittedPod {
+    spec_hash: Option<String>,
+    template: PodTemplate,
+    resources: ContainerResources,
+}
+
+#[derive(Default)]
+pub(crate) struct PodAdmission {
+    admitted: Option<AdmittedPod>,
+}
+
+impl PodAdmission {
+    /// Adds a refusal or an error to `review` unless the desired Pod is admitted. `desired` then
+    /// gets the last admitted settings, so that a lost Pod can still be recreated. Returns false if
+    /// no Pod can be created at all.
+    pub(crate) async fn review(
+        &mut self,
+        pass: Pass<'_>,
+        desired: &mut ValidatedCluster,
+        review: &mut SpecReview,
+    ) -> bool {
+        let pods = pass.instance_pods();
+        let Some((ordinal, _)) = pods.first() else {
+            return true;
+        };
+        let spec = ValidatedSpec::new(desired.clone(), pass.context.agent_image.clone());
+        let pod = spec.pod(*ordinal, 0);
+        // The hash covers everything that a user can change in the Pod.
+        let spec_hash = manifests::spec_hash(&pod).map(str::to_owned);
+        let is_known = self
+            .admitted
+            .as_ref()
+            .is_some_and(|it| it.spec_hash == spec_hash)
+            || pods
+                .iter()
+                .any(|(ordinal, pod)| matches_spec(&spec, pass.resource, *ordinal, pod));
+        let result = if is_known {
+            Ok(None)
+        } else {
+            create_in_dry_run(pass, &pod).await
+        };
+        match result {
+            Ok(None) => {
+                self.admitted = Some(AdmittedPod {
+                    spec_hash,
+                    template: desired.pod_template.clone(),
+                    resources: desired.resources.clone(),
+                });
+                return true;
+            }
+            Ok(Some(reason)) => review.refusals.push(format!(
+                "Kubernetes rejects the changed Pod: {}. No instance is restarted. Correct or \
+                 revert the change.",
+                reason.trim_end_matches('.')
+            )),
+            Err(error) => review.errors.push(error),
+        }
+        let Some(admitted) = &self.admitted else {
+            return false;
+        };
+        desired.pod_template.clone_from(&admitted.template);
+        desired.resources.clone_from(&admitted.resources);
+        true
+    }
+}
+
+/// Returns the API server's reason for rejecting the Pod, if it does.
+async fn create_in_dry_run(pass: Pass<'_>, pod: &Pod) -> Result<Option<String>, ReconcileError> {
+    let api: Api<Pod> = pass.api();
+    let params = PostParams {
+        dry_run: true,
+        field_manager: Some(FieldManager::Pods.name().to_owned()),
+    };
+    let Err(error) = api.create(&params, pod).await else {
+        return Ok(None);
+    };
+    if let kube::Error::Api(status) = &error {
+        // The Pod to be replaced still holds its name and its share of the quota. Both are
+        // checked after validation and all other admission plugins.
+        if status.code == 409 || status.message.contains("exceeded quota") {
+            return Ok(None);
+        }
+        if matches!(status.code, 400 | 403 | 422) && !is_namespace_terminating(&error) {
+            return Ok(Some(status.message.clone()));
+        }
+    }
+    Err(ReconcileError::api(
+        "validate the changed",
+        "Pod",
+        &pod.name_any(),
+        error,
+    ))
+}

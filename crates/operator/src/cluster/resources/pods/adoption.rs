@@ -1,0 +1,79 @@
+//! Deletes the Pods that an adopted cluster left behind.
+
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use katazuke_core::storage::terminating_pvc::retain_pv_command;
+use kube::api::{DeleteParams, Preconditions};
+use kube::{Api, ResourceExt};
+
+use crate::cluster::pvc_usage::{own_and_adopted_uids, terminating_pvc_of};
+use crate::cluster::resources::apply::kind;
+use crate::cluster::resources::error::ReconcileError;
+use crate::cluster::resources::pass::Pass;
+use crate::events::{ClusterEvent, EventReason};
+use crate::k8s::ownership::orphan_cluster_uid;
+
+/// Deletes a Pod left by the adopted cluster, whose name and PVC the new Pod needs.
+pub(crate) async fn delete_adopted_cluster_pod(
+    pass: Pass<'_>,
+    pod: &Pod,
+) -> Result<(), ReconcileError> {
+    let is_from_adopted_cluster = |pod: &Pod| {
+        let creator_uid = orphan_cluster_uid(pod);
+        creator_uid.is_some_and(|creator_uid| {
+            creator_uid != pass.uid && own_and_adopted_uids(pass.resource).contains(&creator_uid)
+        })
+    };
+    let blocks_adoption =
+        |pod: &Pod| is_from_adopted_cluster(pod) && pod.metadata.deletion_timestamp.is_none();
+    if !blocks_adoption(pod) {
+        return Ok(());
+    }
+    let name = pod.name_any();
+    let api: Api<Pod> = pass.api();
+    let to_error = |verb: &'static str, source: kube::Error| {
+        ReconcileError::api(verb, kind::<Pod>(), &name, source)
+    };
+    // Check the Pod's volumes on the live object, not the stripped cached copy.
+    let live = api
+        .get_opt(&name)
+        .await
+        .map_err(|source| to_error("read", source))?;
+    let Some(pod) = live.filter(blocks_adoption) else {
+        return Ok(());
+    };
+    ensure_no_terminating_pvc(pass, &pod).await?;
+    // The resource version precondition protects a Pod that has since gained an owner.
+    let params = DeleteParams::default().preconditions(Preconditions {
+        uid: pod.uid(),
+        resource_version: pod.resource_version(),
+    });
+    match api.delete(&name, &params).await {
+        Ok(_) => {}
+        Err(kube::Error::Api(status)) if status.code == 404 => return Ok(()),
+        Err(source) => return Err(to_error("delete", source)),
+    }
+    let note = format!(
+        "Deleted Pod {name} of the previous MySQLCluster so that this cluster can adopt its \
+         volume."
+    );
+    let event = ClusterEvent::new(EventReason::InstanceDeleted, note);
+    pass.publish(event);
+    Ok(())
+}
+
+/// A terminating PVC is removed with its last Pod, which would destroy the data to adopt.
+async fn ensure_no_terminating_pvc(pass: Pass<'_>, pod: &Pod) -> Result<(), ReconcileError> {
+    let namespace = &pass.key.namespace;
+    let pvcs: Api<PersistentVolumeClaim> = pass.api();
+    let terminating = terminating_pvc_of(&pvcs, pod).await.map_err(|source| {
+        ReconcileError::api("read the PVCs of", kind::<Pod>(), &pod.name_any(), source)
+    })?;
+    terminating.map_or(Ok(()), |pvc| {
+        Err(ReconcileError::TerminatingPvc {
+            retain_command: retain_pv_command(namespace, &pvc),
+            pvc,
+            pod: pod.name_any(),
+            namespace: namespace.clone(),
+        })
+    })
+}

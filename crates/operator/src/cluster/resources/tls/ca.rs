@@ -1,0 +1,105 @@
+//! The CA Secret, which is created once and then only repaired. If creation races with another
+//! operator, the stored Secret wins, so both use the same CA.
+
+use manifests::{ValidatedCluster, ca_secret, names};
+use time::OffsetDateTime;
+
+use crate::cluster::pvc_usage::own_and_adopted_uids;
+use crate::cluster::resources::apply::repair::{SecretData, repair_secret};
+use crate::cluster::resources::error::ReconcileError;
+use crate::cluster::resources::owned_objects::OwnedObjects;
+use crate::cluster::resources::pass::Pass;
+use crate::cluster::resources::secrets::{
+    certificate_and_key, check_ownership, create_or_get, key_pair,
+};
+use crate::cluster::resources::validated_spec::ValidatedSpec;
+use crate::context::Caches;
+use crate::k8s::cache::ClusterKey;
+use crate::pki;
+use crate::pki::CertificateAndKey;
+
+#[derive(Default)]
+pub(crate) struct CaSecret {
+    /// Kept only in memory, so keys can be restored only if they are removed while this process runs.
+    last_known: Option<CertificateAndKey>,
+}
+
+impl CaSecret {
+    /// Returns the CA. Generates one if it is missing or unrecoverable, because a restarted
+    /// operator could not otherwise connect to any agent. A usable CA is returned even if repairing
+    /// its Secret's metadata fails.
+    pub(crate) async fn reconcile(
+        &mut self,
+        pass: Pass<'_>,
+        valid_spec: &ValidatedSpec,
+        objects: &OwnedObjects,
+        now: OffsetDateTime,
+    ) -> (Option<CertificateAndKey>, Result<(), ReconcileError>) {
+        let cluster = &valid_spec.cluster;
+        let name = names::ca_secret(&cluster.name);
+        let generated = || {
+            pki::generate_ca(&cluster.name, now).map_err(|source| ReconcileError::Certificate {
+                secret: name.clone(),
+                source,
+            })
+        };
+        let Some(stored) = objects.secret(&name) else {
+            let generated = match generated() {
+                Ok(generated) => ca_secret(cluster, &key_pair(&generated, &generated.certificate)),
+                Err(error) => return (None, Err(error)),
+            };
+            return match create_or_get(pass, generated).await {
+                Ok(created) => {
+                    self.last_known = certificate_and_key(&created);
+                    (certificate_and_key(&created), Ok(()))
+                }
+                Err(error) => (None, Err(error)),
+            };
+        };
+        if let Err(error) = check_ownership(&stored, &own_and_adopted_uids(pass.resource)) {
+            return (None, Err(error));
+        }
+        if let Some(pair) = certificate_and_key(&stored).filter(pki::can_sign) {
+            self.last_known = Some(pair.clone());
+            let repaired = repair_secret(pass, valid_spec, &stored, &SecretData::new()).await;
+            return (Some(pair), repaired);
+        }
+        let pair = match self.last_known.clone().map_or_else(generated, Ok) {
+            Ok(pair) => pair,
+            Err(error) => return (None, Err(error)),
+        };
+        let data = ca_secret(cluster, &key_pair(&pair, &pair.certificate))
+            .data
+            .unwrap_or_default();
+        // A CA must be stored before it signs anything.
+        match repair_secret(pass, valid_spec, &stored, &data).await {
+            Ok(()) => (Some(pair), Ok(())),
+            Err(error) => (None, Err(error)),
+        }
+    }
+}
+
+/// Returns the cluster's CA from the Secret cache.
+pub fn cached_ca(caches: &Caches, key: &ClusterKey, uid: &str) -> Option<CertificateAndKey> {
+    let secret = caches.secrets.get(key, &names::ca_secret(&key.name))?;
+    let secret = check_ownership(&secret, &[uid]).ok()?;
+    certificate_and_key(secret)
+}
+
+/// Fails if the CA certificate has expired or cannot be parsed.
+pub(crate) fn check_ca_expiry(
+    ca: &CertificateAndKey,
+    cluster: &ValidatedCluster,
+    now: OffsetDateTime,
+) -> Result<(), ReconcileError> {
+    let secret = names::ca_secret(&cluster.name);
+    match pki::expired_at(&ca.certificate, now) {
+        Ok(None) => Ok(()),
+        Ok(Some(since)) => Err(ReconcileError::CaExpired {
+            secret,
+            namespace: cluster.namespace.clone(),
+            since,
+        }),
+        Err(source) => Err(ReconcileError::Certificate { secret, source }),
+    }
+}
