@@ -27,11 +27,10 @@ pub(super) async fn reconcile_services(
     } = manifests::services(&valid_spec.cluster);
     let desired = [headless, primary, replica];
     let exists = |service: &Service| objects.services.contains_key(&service.name_any());
-    let context = pass.context;
     let _name_guard = if desired.iter().all(exists) {
         None
     } else {
-        Some(context.service_name_locks.lock(pass.key).await)
+        Some(pass.context.service_name_locks.lock(pass.key).await)
     };
     if !is_bootstrapped(pass.resource) {
         check_service_name_conflicts(pass)?;

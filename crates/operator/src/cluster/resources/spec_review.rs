@@ -2,8 +2,8 @@
 //!
 //! A running mysqld validates settings ([`crate::cluster::config_validation`]). The image check Pod
 //! validates a new image together with its settings, and a new release series must also pass
-//! [`super::images::upgrade_hold`]. Until then, or after a refusal, the previous pair is used with the rest
-//! of the new spec. A new cluster's image is accepted unchecked.
+//! [`super::images::upgrade_hold`]. Until then, or after a refusal, the previous pair is used with
+//! the rest of the new spec. A new cluster's image is accepted unchecked.
 
 use std::sync::Arc;
 

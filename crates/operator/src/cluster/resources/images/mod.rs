@@ -1,4 +1,5 @@
-//! Observes which image each instance has, and whether mysqld started with it.
+//! Changes of `spec.image`. This module observes which image each instance has, and whether mysqld
+//! started with it.
 
 pub(super) mod check;
 pub(super) mod history;

@@ -1,5 +1,6 @@
-//! The health of the containers in an instance's Pod. Users or webhooks may add sidecars. An unready
-//! one removes the instance from the replica Service, so a rolling restart must not spread it.
+//! The health of the containers in an instance's Pod. Users or webhooks may add sidecars. An
+//! unready one removes the instance from the replica Service, so a rolling restart must not spread
+//! it.
 
 use api::ClusterWarning;
 use jiff::{SignedDuration, Timestamp};

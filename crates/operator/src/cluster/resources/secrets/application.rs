@@ -39,7 +39,7 @@ const DEFAULT_APP_NAME: &str = "app";
 
 #[derive(Default)]
 pub(crate) struct AppSecret {
-    /// Kept only in memory, so keys can be restored only if they are removed while this process runs.
+    /// The last valid contents. Keys can be restored only if removed while this process is running.
     last_known: Option<AppCredentials>,
 }
 

@@ -15,12 +15,11 @@ use crate::cluster::resources::secrets::{
 use crate::cluster::resources::validated_spec::ValidatedSpec;
 use crate::context::Caches;
 use crate::k8s::cache::ClusterKey;
-use crate::pki;
-use crate::pki::CertificateAndKey;
+use crate::pki::{self, CertificateAndKey};
 
 #[derive(Default)]
 pub(crate) struct CaSecret {
-    /// Kept only in memory, so keys can be restored only if they are removed while this process runs.
+    /// The last valid contents. Keys can be restored only if removed while this process is running.
     last_known: Option<CertificateAndKey>,
 }
 

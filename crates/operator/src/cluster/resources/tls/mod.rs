@@ -28,8 +28,7 @@ use super::validated_spec::ValidatedSpec;
 use crate::cluster::pvc_usage::own_and_adopted_uids;
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::conflict::{last_external_manager, last_manager_sentence};
-use crate::pki;
-use crate::pki::{CertificateAndKey, PkiError, RenewalReason};
+use crate::pki::{self, CertificateAndKey, PkiError, RenewalReason};
 use server_certificate::ServerTls;
 
 /// The inputs for signing a certificate.
