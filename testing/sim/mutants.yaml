@@ -33,7 +33,7 @@
   edits:
     - file: crates/core/src/plan/primary.rs
       find: let enforced = server.semi_sync == Some(desired) && server.as_of_version >= since;
-      put: let enforced = since > 0;
+      put: let enforced = since.0 > 0;
 
 - name: r5-does-not-wait
   rule: R5 (3)
@@ -225,10 +225,10 @@
   edits:
     - file: crates/core/src/plan/switchover.rs
       find: let fenced = Fenced::proven_by(observed, transition.since).ok()?;
-      put: let fenced = Fenced::proven_by(observed, 0).ok()?;
+      put: let fenced = Fenced::proven_by(observed, crate::Version(0)).ok()?;
     - file: crates/core/src/replication/semisync/mod.rs
       find: "if replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
-      put: "if since > 0 && replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
+      put: "if since.0 > 0 && replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
 
 - name: receivers-not-stopped-in-the-big-world
   rule: so-3
@@ -239,10 +239,10 @@
   edits:
     - file: crates/core/src/plan/switchover.rs
       find: let fenced = Fenced::proven_by(observed, transition.since).ok()?;
-      put: let fenced = Fenced::proven_by(observed, 0).ok()?;
+      put: let fenced = Fenced::proven_by(observed, crate::Version(0)).ok()?;
     - file: crates/core/src/replication/semisync/mod.rs
       find: "if replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
-      put: "if since > 0 && replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
+      put: "if since.0 > 0 && replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
 
 - name: read-before-fence
   rule: fo-2
@@ -254,11 +254,11 @@
         if server.as_of_version < since {
             return Err(FencingGap::GtidsNotRead);
       put: |
-        if server.as_of_version < since && since == 0 {
+        if server.as_of_version < since && since.0 == 0 {
             return Err(FencingGap::GtidsNotRead);
     - file: crates/core/src/replication/semisync/mod.rs
       find: "if replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
-      put: "if since == 0 && replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
+      put: "if since.0 == 0 && replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
 
 - name: connecting-is-stopped
   rule: fo-1
@@ -372,10 +372,10 @@
   edits:
     - file: crates/core/src/replication/replica_state/proof.rs
       find: "if !former.strict {"
-      put: "if !former.strict && former.epoch == 0 {"
+      put: "if !former.strict && former.epoch.0 == 0 {"
     - file: crates/core/src/replication/replica_state/proof.rs
       find: "if agent.not_strict.contains(&former.epoch) {"
-      put: "if agent.not_strict.contains(&0) {"
+      put: "if agent.not_strict.contains(&Epoch(0)) {"
     - file: crates/core/src/replication/replica_state/proof.rs
       find: |
         match data {
@@ -590,11 +590,11 @@
         if server.as_of_version < since {
             return Err(RemovalWait::AccountNotLocked);
       put: |
-        if server.as_of_version < since && since == 0 {
+        if server.as_of_version < since && since.0 == 0 {
             return Err(RemovalWait::AccountNotLocked);
     - file: crates/core/src/replication/semisync/mod.rs
       find: "Some(unlocked) if unlocked.contains(&member.ordinal) => {"
-      put: "Some(unlocked) if unlocked.contains(&member.ordinal) && since == 0 => {"
+      put: "Some(unlocked) if unlocked.contains(&member.ordinal) && since.0 == 0 => {"
 
 - name: former-member-let-in
   rule: R5, section 4

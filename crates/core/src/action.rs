@@ -4,7 +4,7 @@
 use gtid::{GtidSet, Uuid};
 
 use crate::observed::Role;
-use crate::record::{Ordinal, Record};
+use crate::record::{Epoch, Ordinal, Record};
 use crate::storage::retention::Deletable;
 
 /// One side effect.
@@ -95,7 +95,7 @@ pub enum AgentCommand {
     /// Start mysqld with a new UUID, so that it cannot reuse GTIDs that it lacks (fact 21).
     RenewUuid,
     /// Start replication with acknowledgements disabled.
-    Follow {
+    StartReplication {
         /// The primary to replicate from.
         source: Ordinal,
         /// The primary's server UUID.
@@ -147,16 +147,16 @@ pub enum AgentCommand {
     /// Stop mysqld: cleanly if no commit is waiting, otherwise with SIGKILL.
     Stop,
     /// Save the errant transactions, truncate the last binlog, then start mysqld and verify.
-    Trim {
+    TruncateBinlog {
         /// The epoch of the former primary's `deposed` entry.
-        epoch: u64,
+        epoch: Epoch,
         /// The GTIDs to retain.
         kept: GtidSet,
     },
     /// Save the errant transactions, then delete the data for a re-clone.
     Discard {
         /// The epoch of the former primary's `deposed` entry.
-        epoch: u64,
+        epoch: Epoch,
         /// The GTIDs that are not errant.
         kept: GtidSet,
     },
@@ -185,7 +185,7 @@ pub enum AgentCommand {
     /// replication accounts.
     Enforce,
     /// Revert forced variables that were changed at runtime.
-    PutBack {
+    RevertSettings {
         /// The variable names. The agent knows the required values.
         settings: Vec<String>,
     },
@@ -200,7 +200,7 @@ impl AgentCommand {
             AgentCommand::Boot => "Boot",
             AgentCommand::Resume => "Resume",
             AgentCommand::RenewUuid => "RenewUuid",
-            AgentCommand::Follow { .. } => "Follow",
+            AgentCommand::StartReplication { .. } => "Follow",
             AgentCommand::Admit { .. } => "Admit",
             AgentCommand::Fence => "Fence",
             AgentCommand::FenceSelf => "FenceSelf",
@@ -213,14 +213,14 @@ impl AgentCommand {
             AgentCommand::CloseReads => "CloseReads",
             AgentCommand::Freeze { .. } => "Freeze",
             AgentCommand::Stop => "Stop",
-            AgentCommand::Trim { .. } => "Trim",
+            AgentCommand::TruncateBinlog { .. } => "Trim",
             AgentCommand::Discard { .. } => "Discard",
             AgentCommand::DiscardRelayLogs { .. } => "DiscardRelayLogs",
             AgentCommand::DropArchive { .. } => "DropArchive",
             AgentCommand::EnsureApp => "EnsureApp",
             AgentCommand::CommitEmpty { .. } => "CommitEmpty",
             AgentCommand::Enforce => "Enforce",
-            AgentCommand::PutBack { .. } => "PutBack",
+            AgentCommand::RevertSettings { .. } => "PutBack",
         }
     }
 }

@@ -32,7 +32,7 @@ pub mod waits;
 pub use action::{Action, AgentCommand};
 pub use observed::{Instance, Observed, Seen};
 pub use plan::{Plan, plan, plan_classified};
-pub use record::{Member, Ordinal, Record};
+pub use record::{Epoch, Member, Ordinal, Record, Version};
 pub use replication::classified::Classified;
 pub use situation::{Judgement, Situation, judge, judge_classified, pending_scale_down_reason};
 pub use storage::retention::{Deletable, retention_seconds};

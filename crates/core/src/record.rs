@@ -18,6 +18,47 @@ impl std::fmt::Display for Ordinal {
     }
 }
 
+/// The version of the HA record. Every change raises it, and an agent rejects commands that carry a
+/// lower version than it has seen.
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+#[serde(transparent)]
+pub struct Version(pub u64);
+
+impl Version {
+    #[must_use]
+    pub fn next(self) -> Self {
+        Self(self.0 + 1)
+    }
+}
+
+impl std::fmt::Display for Version {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+/// A period with one primary. Whether commits may have skipped semi-sync is tracked per epoch.
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+#[serde(transparent)]
+pub struct Epoch(pub u64);
+
+impl Epoch {
+    #[must_use]
+    pub fn next(self) -> Self {
+        Self(self.0 + 1)
+    }
+}
+
+impl std::fmt::Display for Epoch {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
 /// The durability level: what a replica's acknowledgement guarantees (section 3).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum DurabilityLevel {
@@ -123,7 +164,7 @@ pub struct Transition {
     /// The current step.
     pub step: TransitionPhase,
     /// The version that started this step. Reports from older versions do not count.
-    pub since: u64,
+    pub since: Version,
     /// The old primary.
     pub from: Option<Ordinal>,
     /// The new primary or, for `Reconfigure`, the member that rejoins with a new identity.
@@ -138,7 +179,7 @@ pub struct FormerPrimary {
     /// The server UUID, which cannot be elected while this entry exists.
     pub uuid: Uuid,
     /// The epoch in which the server was primary.
-    pub epoch: u64,
+    pub epoch: Epoch,
     /// The GTID set that the successor started with (U in fo-3, G in so-3).
     pub kept: GtidSet,
     /// Whether `kept` contains every commit that the server confirmed (fo-5).
@@ -182,9 +223,9 @@ pub struct PendingPvcDeletion {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     /// Raised by every change (R1). 0: nothing was ever recorded.
-    pub version: u64,
+    pub version: Version,
     /// Raised by a change of primary, an abort, and the CAS that leaves k = 0.
-    pub epoch: u64,
+    pub epoch: Epoch,
     /// The only server that may accept writes.
     pub primary: Option<Member>,
     /// Acknowledgements that a commit waits for.
@@ -215,10 +256,10 @@ pub struct Record {
     pub handled_consents: Vec<String>,
     /// The version at which the record was reconstructed from the agents (R4). It disables
     /// automatic failover until the record is verified.
-    pub adopted: Option<u64>,
+    pub adopted: Option<Version>,
     /// An epoch in which commits may have been confirmed without acknowledgements. Copied from the
     /// primary's agent, which may be lost. It applies only while that epoch is current.
-    pub not_strict: Option<u64>,
+    pub not_strict: Option<Epoch>,
     /// The primary replicates from an external source and rejects client writes (section 18). Set
     /// at bootstrap, and cleared for good by the promotion.
     pub standby: bool,
@@ -251,7 +292,7 @@ impl Record {
     #[must_use]
     pub fn next(&self) -> Record {
         Record {
-            version: self.version + 1,
+            version: self.version.next(),
             not_strict: self.not_strict.filter(|epoch| *epoch == self.epoch),
             ..self.clone()
         }

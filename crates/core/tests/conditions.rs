@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "tests panic on failure")]
 
-use katazuke_core::{conditions, judge, notation};
+use katazuke_core::{conditions, judge};
 
 fn ready_condition(third: &str) -> (Option<bool>, String) {
     ready_condition_with("ackers=1/b", third)
@@ -15,7 +15,7 @@ fn ready_condition_with(record: &str, third: &str) -> (Option<bool>, String) {
          shop-1: running=b executed=a:1-10 reads from=a acks pos=2:500 role=replica\n\
          shop-2: {third}"
     );
-    let observed = notation::parse_snapshot(&text).unwrap();
+    let observed = scenario::parse_snapshot(&text).unwrap();
     let conditions = conditions::conditions(&observed, &judge(&observed));
     let ready = conditions.into_iter().find(|c| c.kind == "Ready").unwrap();
     (ready.status, ready.message)
@@ -58,7 +58,7 @@ fn drift_on_primary_or_member_degrades_durability() {
             drift(1),
             drift(2)
         );
-        let observed = notation::parse_snapshot(&text).unwrap();
+        let observed = scenario::parse_snapshot(&text).unwrap();
         let conditions = conditions::conditions(&observed, &judge(&observed));
         let lookup = |kind: &str| conditions.iter().find(|c| c.kind == kind).unwrap();
         assert_eq!(lookup("Durable").status, Some(status), "{drifts}");
@@ -95,7 +95,7 @@ fn availability_is_unknown_when_misrouted_or_disk_full() {
              shop-1: running=b executed=a:1-10 reads from=a acks pos=2:500 role=replica\n\
              shop-2: running=c executed=a:1-10 reads from=a acks pos=2:500 role=replica"
         );
-        let observed = notation::parse_snapshot(&text).unwrap();
+        let observed = scenario::parse_snapshot(&text).unwrap();
         let conditions = conditions::conditions(&observed, &judge(&observed));
         let lookup = |kind: &str| conditions.iter().find(|c| c.kind == kind).unwrap().status;
         assert_eq!(lookup("Available"), available, "{text}");
@@ -111,7 +111,7 @@ fn condition_states(primary: &str, acker: &str) -> Vec<(Option<bool>, &'static s
          shop-1: running=b executed=a:1-10 reads from=a acks pos=2:500 role=replica {acker}\n\
          shop-2: running=c executed=a:1-10 reads from=a acks pos=2:500 role=replica {acker}"
     );
-    let observed = notation::parse_snapshot(&text).unwrap();
+    let observed = scenario::parse_snapshot(&text).unwrap();
     let all = conditions::conditions(&observed, &judge(&observed));
     let selected = all
         .iter()

@@ -284,7 +284,7 @@ fn applier_retries_every_30_seconds_after_disk_full() {
     let snapshot = "record: v=7 e=2 primary=0/a k=1 ackers=1/b watermark=a:1-5\n\
         shop-0: running=a executed=a:1-10 last-binlog=a:8-10 writes k=1 end=2:500\n\
         shop-1: running=b executed=a:1-6 retrieved=a:7-10 reads from=a acks applier-off applier-error=\"1114 full\" pos=2:500\n";
-    let mut observed = notation::parse_snapshot(snapshot).unwrap();
+    let mut observed = scenario::parse_snapshot(snapshot).unwrap();
     let mut waits = WaitTimers::default();
     let mut attempts = Vec::new();
     for second in 0..100 {
@@ -306,7 +306,7 @@ fn slow_volume_is_reported_after_30_seconds_until_recovery() {
              shop-0: running=a executed=a:1-10 writes k=1 end=2:500 role=primary\n\
              shop-1: running=b executed=a:1-10 reads from=a acks pos=2:500 role=replica flush={latency}\n"
         );
-        notation::parse_snapshot(&snapshot).unwrap()
+        scenario::parse_snapshot(&snapshot).unwrap()
     };
     let slow = after("199ms");
     let quick = after("2ms");

@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use katazuke_core::requests::annotations;
-use katazuke_core::{Observed, conditions, judge, notation, pending_scale_down_reason};
+use katazuke_core::{Observed, conditions, judge, pending_scale_down_reason};
 
 const SUMMARY_CHARS_MAX: usize = 120;
 
@@ -27,7 +27,7 @@ fn scenarios() -> impl Iterator<Item = Observed> {
     files.map(|entry| {
         let text = std::fs::read_to_string(entry.unwrap().path()).unwrap();
         let (input, _) = text.split_once("\n---\n").unwrap();
-        notation::parse_snapshot(input).unwrap()
+        scenario::parse_snapshot(input).unwrap()
     })
 }
 

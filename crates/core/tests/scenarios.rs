@@ -31,7 +31,7 @@ fn scenario_files() -> Vec<PathBuf> {
 
 fn outcome(given: &str) -> String {
     let observed =
-        notation::parse_snapshot(given).unwrap_or_else(|error| panic!("{error}\n{given}"));
+        scenario::parse_snapshot(given).unwrap_or_else(|error| panic!("{error}\n{given}"));
     let judgement = judge(&observed);
     let plan = plan(&observed, &judgement);
     format!(
@@ -72,7 +72,7 @@ fn scenarios_match_expected_situation_and_plan() {
 #[test]
 fn rejects_unknown_keyword() {
     let error =
-        notation::parse_snapshot("spec: replicas=3\nshop-0: running=a exceuted=a:1-5").unwrap_err();
+        scenario::parse_snapshot("spec: replicas=3\nshop-0: running=a exceuted=a:1-5").unwrap_err();
     assert_eq!(error.to_string(), "line 2: unknown keyword `exceuted`");
 }
 
@@ -82,10 +82,10 @@ fn scenarios_round_trip_through_notation() {
     for file in scenario_files() {
         let text = std::fs::read_to_string(&file).unwrap();
         let (given, _) = text.split_once(SEPARATOR).unwrap();
-        let observed = notation::parse_snapshot(given).unwrap();
+        let observed = scenario::parse_snapshot(given).unwrap();
         let printed = notation::format_snapshot(&observed);
         let reparsed =
-            notation::parse_snapshot(&printed).unwrap_or_else(|error| panic!("{error}\n{printed}"));
+            scenario::parse_snapshot(&printed).unwrap_or_else(|error| panic!("{error}\n{printed}"));
         assert_eq!(reparsed, observed, "{}:\n{printed}", file.display());
     }
 }
@@ -148,7 +148,7 @@ fn decisions_change_only_at_announced_timeouts() {
     for file in scenario_files() {
         let text = std::fs::read_to_string(&file).unwrap();
         let (given, _) = text.split_once(SEPARATOR).unwrap();
-        let mut observed = notation::parse_snapshot(given).unwrap();
+        let mut observed = scenario::parse_snapshot(given).unwrap();
         for _ in 0..40 {
             let before = decide(&observed);
             let next = next_timeout_milliseconds(&observed);

@@ -13,7 +13,7 @@ use katazuke_core::observed::{
     Agent, BinlogCoordinates, ClientAccess, Mysqld, ReceiverState, RelayLogDurability, Replication,
     RollbackMethod, Server, StoredRecord, Volume,
 };
-use katazuke_core::record::{DurabilityLevel, Member, Ordinal};
+use katazuke_core::record::{DurabilityLevel, Epoch, Member, Ordinal, Version};
 use sim::{CommandReply, ExternalCommand};
 use wire::{
     AgentState, BinlogPosition, Command, CommandOutcome, CommandRequest, RecordRevision,
@@ -42,15 +42,15 @@ pub fn state(speaker: StateSource, agent: &Agent) -> AgentState {
         incarnation: agent.incarnation.clone(),
         sequence: speaker.sequence,
         highest_revision: RecordRevision {
-            version: agent.seen_version,
+            version: agent.seen_version.0,
             epoch: epoch(&agent.stored_record),
         },
         self_fenced: agent.self_fenced.map(record_version),
-        not_strict: agent.not_strict.iter().copied().collect(),
+        not_strict: agent.not_strict.iter().map(|epoch| epoch.0).collect(),
         volume: volume(agent),
         mysqld: mysqld(agent, &cluster),
         terminating: agent.terminating,
-        job: agent.job.as_deref().map(job),
+        job: agent.job.as_ref().map(|running| job(&running.description)),
         job_failure: agent.job_failure.clone(),
         disk: wire::DiskUsage::default(),
         fsync_latency: None,
@@ -68,7 +68,7 @@ fn epoch(memory: &StoredRecord) -> u64 {
         StoredRecord::Record {
             topology,
             enforce: _,
-        } => topology.epoch,
+        } => topology.epoch.0,
         StoredRecord::NotReported | StoredRecord::OtherCluster => 0,
     }
 }
@@ -107,8 +107,11 @@ fn stored_topology(
     }))
 }
 
-fn record_version(version: u64) -> RecordRevision {
-    RecordRevision { version, epoch: 0 }
+fn record_version(version: Version) -> RecordRevision {
+    RecordRevision {
+        version: version.0,
+        epoch: 0,
+    }
 }
 
 fn job(name: &str) -> wire::JobProgress {
@@ -153,7 +156,7 @@ fn volume(agent: &Agent) -> wire::VolumeState {
 fn rollback(undo: &katazuke_core::observed::RollbackMarker) -> wire::RollbackMarker {
     wire::RollbackMarker {
         uuid: undo.uuid,
-        epoch: undo.epoch,
+        epoch: undo.epoch.0,
         kept: undo.kept.clone(),
         method: match undo.method {
             RollbackMethod::Truncate => wire::RollbackMethod::Trim,
@@ -250,8 +253,8 @@ fn replication(replication: &Replication) -> wire::ReplicationStatus {
         lag_seconds: replication.lag_seconds,
         applier_waits: replication.applier_lock_wait.clone(),
         relay_log_full: replication.relay_log_full,
-        receiver_error: replication.receiver_error.clone(),
-        applier_error: replication.applier_error.clone(),
+        receiver_error: replication.receiver_error.clone().map(|error| error.text),
+        applier_error: replication.applier_error.clone().map(|error| error.text),
     }
 }
 
@@ -266,8 +269,8 @@ fn position(position: &BinlogCoordinates) -> BinlogPosition {
 pub fn external_command(request: &CommandRequest) -> ExternalCommand {
     let peers = request.peers.iter();
     ExternalCommand {
-        version: request.revision.version,
-        epoch: request.revision.epoch,
+        version: Version(request.revision.version),
+        epoch: Epoch(request.revision.epoch),
         uuid: request.uuid,
         peers: peers
             .map(|peer| ordinal(wire::instance_of_peer(peer)))
@@ -302,8 +305,8 @@ fn command_topology(order: &CommandRequest) -> StoredTopology {
         incarnation: member.incarnation,
     };
     StoredTopology {
-        version: order.revision.version,
-        epoch: order.revision.epoch,
+        version: Version(order.revision.version),
+        epoch: Epoch(order.revision.epoch),
         instances: topology.instances,
         primary: topology.primary.map(member),
         k: topology.k,
@@ -336,7 +339,7 @@ pub fn agent_command(act: &Command) -> AgentCommand {
         },
         Command::Boot => AgentCommand::Boot,
         Command::Resume => AgentCommand::Resume,
-        Command::Follow { source, within } => AgentCommand::Follow {
+        Command::Follow { source, within } => AgentCommand::StartReplication {
             source: ordinal(&source.instance),
             source_uuid: source.uuid,
             within: within.clone(),
@@ -360,7 +363,7 @@ pub fn agent_command(act: &Command) -> AgentCommand {
         Command::CommitEmpty { gtids } => AgentCommand::CommitEmpty {
             gtids: gtids.clone(),
         },
-        Command::PutBack { settings } => AgentCommand::PutBack {
+        Command::PutBack { settings } => AgentCommand::RevertSettings {
             settings: settings.clone(),
         },
         Command::Freeze {
@@ -371,12 +374,12 @@ pub fn agent_command(act: &Command) -> AgentCommand {
             wait_milliseconds: *wait_milliseconds,
         },
         Command::Stop => AgentCommand::Stop,
-        Command::Trim { epoch, kept } => AgentCommand::Trim {
-            epoch: *epoch,
+        Command::Trim { epoch, kept } => AgentCommand::TruncateBinlog {
+            epoch: Epoch(*epoch),
             kept: kept.clone(),
         },
         Command::Discard { epoch, kept } => AgentCommand::Discard {
-            epoch: *epoch,
+            epoch: Epoch(*epoch),
             kept: kept.clone(),
         },
         Command::RenewUuid => AgentCommand::RenewUuid,

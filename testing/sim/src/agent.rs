@@ -7,7 +7,7 @@ use gtid::{GtidSet, Uuid};
 use katazuke_core::AgentCommand;
 use katazuke_core::autonomous::StoredTopology;
 use katazuke_core::observed::Mysqld as ObservedMysqld;
-use katazuke_core::record::{DurabilityLevel, Ordinal};
+use katazuke_core::record::{DurabilityLevel, Epoch, Ordinal, Version};
 
 use crate::disk::{VolumeContent, update_stop_flag};
 use crate::event::{DeferredStep, Event, JobState};
@@ -22,7 +22,7 @@ pub(crate) struct ReplyTarget {
     pub(crate) life: u64,
     pub(crate) ordinal: Ordinal,
     pub(crate) act: &'static str,
-    pub(crate) version: u64,
+    pub(crate) version: Version,
 }
 
 /// A command in flight.
@@ -31,7 +31,7 @@ pub(crate) struct PendingCommand {
     pub(crate) asked: ReplyTarget,
     pub(crate) process: usize,
     pub(crate) uuid: Option<Uuid>,
-    pub(crate) epoch: u64,
+    pub(crate) epoch: Epoch,
     /// Whose replication accounts are open (section 14).
     pub(crate) peers: BTreeSet<Ordinal>,
     /// What the record says at that version.
@@ -121,7 +121,9 @@ impl Simulation {
             return Err("the volume is locked by another process".to_owned());
         }
         let version = order.asked.version;
-        let seen = self.volume_of(id).map_or(0, |volume| volume.noted.version);
+        let seen = self
+            .volume_of(id)
+            .map_or(Version(0), |volume| volume.noted.version);
         if version < seen {
             self.counters.increment("stale commands rejected");
             return Err(format!("version {seen} was seen"));
@@ -174,7 +176,7 @@ impl Simulation {
     }
 
     /// Marks later state reports as taken after the command of this version.
-    pub(crate) fn mark_applied(&mut self, id: usize, version: u64) {
+    pub(crate) fn mark_applied(&mut self, id: usize, version: Version) {
         if let Some(process) = self.process_mut(id) {
             process.obeyed = process.obeyed.max(version);
         }
@@ -260,11 +262,13 @@ impl Simulation {
             AgentCommand::Stop => {
                 self.begin_freeze(id, AfterFreeze::Shutdown(Some(order.asked.clone())), 5_000)
             }
-            AgentCommand::Trim { epoch, kept } => self.begin_truncation(order, *epoch, kept),
+            AgentCommand::TruncateBinlog { epoch, kept } => {
+                self.begin_truncation(order, *epoch, kept)
+            }
             AgentCommand::Discard { epoch: _, kept } => self.discard(id, kept),
             AgentCommand::Fence => self.fence(order),
             AgentCommand::DropArchive { .. } => Outcome::Done,
-            AgentCommand::Follow { .. }
+            AgentCommand::StartReplication { .. }
             | AgentCommand::Admit { .. }
             | AgentCommand::CatchUp
             | AgentCommand::Promote { .. }
@@ -277,7 +281,7 @@ impl Simulation {
             | AgentCommand::DiscardRelayLogs { .. }
             | AgentCommand::CommitEmpty { .. }
             | AgentCommand::EnsureApp
-            | AgentCommand::PutBack { .. }
+            | AgentCommand::RevertSettings { .. }
             | AgentCommand::Enforce => {
                 if self.process(id).and_then(Process::server).is_none() {
                     return Outcome::Refused("mysqld is not running".to_owned());
@@ -399,7 +403,7 @@ impl Simulation {
         self.schedule(time, Event::Booted { process: id, run });
     }
 
-    pub(crate) fn is_self_fenced(&self, id: usize, version: u64) -> bool {
+    pub(crate) fn is_self_fenced(&self, id: usize, version: Version) -> bool {
         let fence = self
             .volume_of(id)
             .and_then(|volume| volume.noted.self_fenced);

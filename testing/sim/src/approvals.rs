@@ -139,7 +139,7 @@ fn with_previous_epoch(offer: &Approval) -> Option<Approval> {
         return None;
     };
     let now = format!("epoch={epoch} ");
-    let before = format!("epoch={} ", epoch - 1);
+    let before = format!("epoch={} ", epoch.0 - 1);
     Some(parse(
         "shop",
         offer.kind,

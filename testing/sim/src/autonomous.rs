@@ -8,7 +8,7 @@ use katazuke_core::autonomous::{
     OPERATOR_TIMEOUT_MILLISECONDS, PeerReplication, PeerReport, decide, peers_to_query,
 };
 use katazuke_core::observed::{Mysqld as ObservedMysqld, Volume as ObservedVolume};
-use katazuke_core::record::Ordinal;
+use katazuke_core::record::{Ordinal, Version};
 
 use crate::event::Event;
 use crate::mysqld::{self, Mysqld};
@@ -250,7 +250,7 @@ impl Simulation {
                 if server.frozen_until > self.now || server.freezing.is_some() {
                     return None;
                 }
-                let told = mysqld::query_state(server, data, 0);
+                let told = mysqld::query_state(server, data, Version(0));
                 LocalMysqld::Running(LocalServer {
                     uuid: data.uuid,
                     written: told.written(),

@@ -3,6 +3,7 @@
 
 use gtid::{GtidSet, Uuid};
 use katazuke_core::observed::{RollbackMarker, RollbackMethod};
+use katazuke_core::{Epoch, Version};
 
 use crate::agent::{Outcome, PendingCommand};
 use crate::disk::{DataDir, Volume};
@@ -38,7 +39,7 @@ impl Simulation {
     pub(crate) fn begin_truncation(
         &mut self,
         order: &PendingCommand,
-        epoch: u64,
+        epoch: Epoch,
         kept: &GtidSet,
     ) -> Outcome {
         let id = order.process;
@@ -99,7 +100,7 @@ impl Simulation {
         number: u64,
         step: TruncationStep,
         undo: RollbackMarker,
-        version: u64,
+        version: Version,
     ) {
         let time = match self.rng.u32(0..4) {
             0 => self.random_between(50, 900),
@@ -125,7 +126,7 @@ impl Simulation {
         id: usize,
         step: TruncationStep,
         undo: RollbackMarker,
-        version: u64,
+        version: Version,
     ) {
         let Some(number) = self.process(id).and_then(|p| Some(p.job.as_ref()?.number)) else {
             return;
@@ -158,7 +159,9 @@ impl Simulation {
             TruncationStep::Boot => {
                 self.end_job(id, None);
                 self.reread_volume(id);
-                let seen = self.volume_of(id).map_or(0, |volume| volume.noted.version);
+                let seen = self
+                    .volume_of(id)
+                    .map_or(Version(0), |volume| volume.noted.version);
                 if seen == version {
                     self.start_mysqld(id);
                 }

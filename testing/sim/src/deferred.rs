@@ -1,10 +1,11 @@
 //! Agent steps that complete after a short delay and are lost if the agent dies first.
 
 use crate::world::Simulation;
+use katazuke_core::Epoch;
 
 impl Simulation {
     /// Marks the epoch as not strict, if the agent is still alive.
-    pub(crate) fn record_clean_exit(&mut self, id: usize, epoch: u64) {
+    pub(crate) fn record_clean_exit(&mut self, id: usize, epoch: Epoch) {
         if self.process(id).is_none() || !self.owns_volume(id) {
             return;
         }

@@ -9,7 +9,7 @@ use katazuke_core::observed::{
     BinlogCoordinates, BinlogSummary, DataDirState, RollbackMarker, StoredRecord,
     Volume as ObservedVolume,
 };
-use katazuke_core::record::{DurabilityLevel, Ordinal};
+use katazuke_core::record::{DurabilityLevel, Epoch, Ordinal, Version};
 
 /// A GTID: the originating server and the sequence number.
 pub(crate) type TransactionId = (Uuid, u64);
@@ -262,10 +262,10 @@ pub(crate) enum VolumeContent {
 /// The agent's persistent state, fsynced before it replies.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct AgentRecord {
-    pub(crate) version: u64,
-    pub(crate) epoch: u64,
-    pub(crate) self_fenced: Option<u64>,
-    pub(crate) not_strict: BTreeSet<u64>,
+    pub(crate) version: Version,
+    pub(crate) epoch: Epoch,
+    pub(crate) self_fenced: Option<Version>,
+    pub(crate) not_strict: BTreeSet<Epoch>,
     pub(crate) peers: BTreeSet<Ordinal>,
     /// The record as the order of that version told of it.
     pub(crate) told: Option<StoredTopology>,
@@ -363,7 +363,7 @@ pub(crate) fn update_stop_flag(stopped: &mut bool, directive: &AgentCommand) {
         | AgentCommand::RenewUuid => {
             *stopped = false;
         }
-        AgentCommand::Follow { .. }
+        AgentCommand::StartReplication { .. }
         | AgentCommand::Admit { .. }
         | AgentCommand::Fence
         | AgentCommand::FenceSelf
@@ -376,12 +376,12 @@ pub(crate) fn update_stop_flag(stopped: &mut bool, directive: &AgentCommand) {
         | AgentCommand::CloseReads
         | AgentCommand::Freeze { .. }
         | AgentCommand::Discard { .. }
-        | AgentCommand::Trim { .. }
+        | AgentCommand::TruncateBinlog { .. }
         | AgentCommand::DiscardRelayLogs { .. }
         | AgentCommand::DropArchive { .. }
         | AgentCommand::CommitEmpty { .. }
         | AgentCommand::EnsureApp
-        | AgentCommand::PutBack { .. }
+        | AgentCommand::RevertSettings { .. }
         | AgentCommand::Enforce => {}
     }
 }

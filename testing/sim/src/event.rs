@@ -3,7 +3,7 @@
 use gtid::GtidSet;
 use katazuke_core::Action;
 use katazuke_core::observed::{Agent, RollbackMarker};
-use katazuke_core::record::Ordinal;
+use katazuke_core::record::{Epoch, Ordinal, Version};
 
 use crate::agent::PendingCommand;
 use crate::autonomous::PeerEvent;
@@ -43,7 +43,7 @@ pub(crate) enum Event {
         life: u64,
         ordinal: Ordinal,
         act: &'static str,
-        version: u64,
+        version: Version,
         why: String,
     },
     StateReport(usize),
@@ -106,7 +106,7 @@ pub(crate) enum DeferredStep {
     /// The receiver of this mysqld has stopped.
     Fenced { run: u64 },
     /// The agent sees that mysqld has ended, which served in this epoch.
-    RecordExit { epoch: u64 },
+    RecordExit { epoch: Epoch },
 }
 
 /// The state of a long-running agent job.
@@ -124,7 +124,7 @@ pub(crate) enum JobState {
     Trim {
         step: TruncationStep,
         undo: RollbackMarker,
-        version: u64,
+        version: Version,
     },
 }
 
@@ -165,7 +165,7 @@ impl Simulation {
                 version,
                 why,
             } => {
-                self.receive_rejection(operator, life, (ordinal, act, version), why);
+                self.receive_rejection(operator, life, (ordinal, act, version), &why);
             }
             Event::StateReport(process) => self.tick_state_stream(process),
             Event::Poll {

@@ -7,7 +7,7 @@ use gtid::{GtidSet, Uuid};
 use katazuke_core::AgentCommand;
 use katazuke_core::autonomous::StoredTopology;
 use katazuke_core::observed::{Agent, ReadPolicy, ReplicaShortagePolicy, Role};
-use katazuke_core::record::{DurabilityLevel, Ordinal, Record};
+use katazuke_core::record::{DurabilityLevel, Epoch, Ordinal, Record, Version};
 
 use crate::agent::{PendingCommand, ReplyTarget};
 use crate::disk::Volume;
@@ -25,8 +25,8 @@ const NEVER: u64 = u64::MAX;
 #[derive(Debug, Clone)]
 pub struct ExternalCommand {
     /// Version of the record that it rests on.
-    pub version: u64,
-    pub epoch: u64,
+    pub version: Version,
+    pub epoch: Epoch,
     /// Meant for this server.
     pub uuid: Option<Uuid>,
     /// Whose replication accounts stay open.
@@ -217,7 +217,7 @@ impl SimulatedCluster {
     }
 
     /// Returns the version of the stored HA record.
-    pub fn recorded_version(&self) -> u64 {
+    pub fn recorded_version(&self) -> Version {
         self.world.api.record.version
     }
 
@@ -308,13 +308,13 @@ mod tests {
     use super::*;
 
     fn external_command(
-        version: u64,
+        version: Version,
         uuid: Option<Uuid>,
         directive: AgentCommand,
     ) -> ExternalCommand {
         ExternalCommand {
             version,
-            epoch: 1,
+            epoch: Epoch(1),
             uuid,
             peers: BTreeSet::new(),
             told: StoredTopology::from_record(&Record::default(), 1),
@@ -342,7 +342,7 @@ mod tests {
         let done = send_and_wait(
             &mut stage,
             process,
-            external_command(2, None, AgentCommand::Initialize),
+            external_command(Version(2), None, AgentCommand::Initialize),
         );
         assert!(matches!(done, Some(CommandReply::Done(_))), "{done:?}");
         assert!(stage.has_data(Ordinal(0), 0));
@@ -350,7 +350,7 @@ mod tests {
         let late = send_and_wait(
             &mut stage,
             process,
-            external_command(1, uuid, AgentCommand::Boot),
+            external_command(Version(1), uuid, AgentCommand::Boot),
         );
         assert!(matches!(late, Some(CommandReply::Refused(_))), "{late:?}");
     }

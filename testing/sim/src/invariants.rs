@@ -24,7 +24,7 @@
 use std::collections::BTreeMap;
 
 use gtid::{GtidSet, Uuid};
-use katazuke_core::record::{DurabilityLevel, Member, Ordinal, Record};
+use katazuke_core::record::{DurabilityLevel, Member, Ordinal, Record, Version};
 
 use crate::disk::{TransactionId, contains_gtid};
 use crate::mysqld::{Process, Server};
@@ -80,7 +80,7 @@ impl Simulation {
     }
 
     /// Called when a server becomes writable.
-    pub(crate) fn check_writes_enabled(&mut self, id: usize, version: u64) {
+    pub(crate) fn check_writes_enabled(&mut self, id: usize, version: Version) {
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
@@ -237,7 +237,7 @@ impl Simulation {
         let follows = if rebuilt {
             next.version > now.version
         } else {
-            next.version == now.version + 1
+            next.version == now.version.next()
         };
         if !follows || next.epoch < now.epoch {
             self.report_violation(

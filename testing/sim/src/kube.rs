@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use katazuke_core::observed::{ManualFences, Role, SwitchoverRequest};
-use katazuke_core::record::{Ordinal, Record};
+use katazuke_core::record::{Ordinal, Record, Version};
 use katazuke_core::requests::approval::Approval;
 
 use crate::event::Event;
@@ -54,7 +54,7 @@ impl ApiServer {
 
 impl Simulation {
     /// Updates the HA record with compare-and-swap (R1).
-    pub(crate) fn write_record(&mut self, operator: usize, over: u64, record: Record) {
+    pub(crate) fn write_record(&mut self, operator: usize, over: Version, record: Record) {
         if !self.is_api_available() {
             return;
         }

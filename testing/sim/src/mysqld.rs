@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use gtid::{GtidSet, Uuid};
 use katazuke_core::observed::{
     BinlogCoordinates, ClientAccess, Mysqld as ObservedMysqld, ReceiverState, RelayLogDurability,
-    Replication, Server as ObservedServer, SourceLink, Volume as ObservedVolume,
+    Replication, ReplicationError, Server as ObservedServer, SourceLink, Volume as ObservedVolume,
 };
-use katazuke_core::record::{DurabilityLevel, Ordinal};
+use katazuke_core::record::{DurabilityLevel, Epoch, Ordinal, Version};
 
 use crate::disk::{DataDir, TransactionId, insert_gtid};
 
@@ -103,7 +103,7 @@ pub(crate) struct Server {
     pub(crate) caught_up_at: u64,
     pub(crate) lag_seconds: u64,
     /// Opened in this epoch.
-    pub(crate) serving: Option<u64>,
+    pub(crate) serving: Option<Epoch>,
     /// Semi-sync was disabled manually, which is not an invariant violation.
     pub(crate) by_hand: bool,
     pub(crate) freezing: Option<PendingFreeze>,
@@ -291,7 +291,7 @@ pub(crate) struct Process {
     pub(crate) job: Option<Job>,
     pub(crate) job_failure: Option<String>,
     /// Highest version of an order that was obeyed by this agent.
-    pub(crate) obeyed: u64,
+    pub(crate) obeyed: Version,
     pub(crate) mysqld: Mysqld,
     /// In a row.
     pub(crate) failed_starts: u32,
@@ -336,7 +336,7 @@ impl Process {
 }
 
 /// First stage of a poll: global variables.
-pub(crate) fn query_variables(server: &Server, data: &DataDir, as_of: u64) -> ObservedServer {
+pub(crate) fn query_variables(server: &Server, data: &DataDir, as_of: Version) -> ObservedServer {
     ObservedServer {
         as_of_version: as_of,
         uuid: data.uuid,
@@ -372,7 +372,10 @@ pub(crate) fn query_replica_status(told: &mut ObservedServer, server: &Server, d
         lag_seconds: Some(server.lag_seconds),
         relay_log_full: false,
         applier_lock_wait: None,
-        receiver_error: server.receiver_error.clone(),
+        receiver_error: server
+            .receiver_error
+            .as_deref()
+            .map(ReplicationError::parse),
         applier_error: None,
     });
 }
@@ -388,7 +391,7 @@ pub(crate) fn query_binlog(told: &mut ObservedServer, server: &Server, data: &Da
 }
 
 /// Runs all three stages atomically.
-pub(crate) fn query_state(server: &Server, data: &DataDir, as_of: u64) -> ObservedServer {
+pub(crate) fn query_state(server: &Server, data: &DataDir, as_of: Version) -> ObservedServer {
     let mut told = query_variables(server, data, as_of);
     query_replica_status(&mut told, server, data);
     query_binlog(&mut told, server, data);

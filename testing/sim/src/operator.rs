@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use katazuke_core::autonomous::StoredTopology;
 use katazuke_core::observed::{Agent, RejectedCommand, Role};
-use katazuke_core::record::{DurabilityLevel, Ordinal, Record};
+use katazuke_core::record::{DurabilityLevel, Epoch, Ordinal, Record, Version};
 use katazuke_core::replication::semisync::allowed_replicas;
 use katazuke_core::waits::WaitTimers;
 use katazuke_core::{Action, Plan, Situation, judge, notation, plan};
@@ -21,8 +21,8 @@ const LEASE_DURATION_MS: u64 = 6_000;
 /// The HA record values from which an action was planned.
 #[derive(Debug, Clone)]
 pub(crate) struct ActionContext {
-    pub(crate) version: u64,
-    pub(crate) epoch: u64,
+    pub(crate) version: Version,
+    pub(crate) epoch: Epoch,
     /// Whose accounts an order leaves open.
     pub(crate) peers: BTreeSet<Ordinal>,
     /// What an order tells of it.
@@ -176,19 +176,15 @@ impl Simulation {
         &mut self,
         operator: usize,
         life: u64,
-        order: (Ordinal, &'static str, u64),
-        why: String,
+        order: (Ordinal, &'static str, Version),
+        why: &str,
     ) {
         let (ordinal, act, version) = order;
-        if self.forward_rejection(life, &why) {
+        if self.forward_rejection(life, why) {
             return;
         }
         if self.is_operator_running(operator) && self.operators[operator].life == life {
-            let refusal = RejectedCommand {
-                command: act.to_owned(),
-                version,
-                message: why,
-            };
+            let refusal = RejectedCommand::parse(act, version, why);
             self.operators[operator].refusals.insert(ordinal, refusal);
         }
     }
@@ -232,7 +228,7 @@ impl Simulation {
         };
         self.count_state(&observed, &judgement);
         self.record_pass(operator, &observed, &judgement, &planned);
-        self.update_hash(observed.record.version);
+        self.update_hash(observed.record.version.0);
         let Plan::Do(actions) = planned else { return };
         if let Some(time) = self.operators[operator].pauses_next.take() {
             self.operators[operator].paused_until = self.now + time;
@@ -281,7 +277,7 @@ impl Simulation {
             return;
         };
         let record = Record {
-            version: 0,
+            version: Version(0),
             ..observed.record.clone()
         };
         let lines = katazuke_core::conditions::instance_reports(observed);

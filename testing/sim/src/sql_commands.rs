@@ -3,7 +3,7 @@
 use gtid::{GtidSet, Uuid};
 use katazuke_core::AgentCommand;
 use katazuke_core::observed::{ReadPolicy, ReceiverState, SourceState};
-use katazuke_core::record::Ordinal;
+use katazuke_core::record::{Epoch, Ordinal, Version};
 
 use crate::agent::{Outcome, PendingCommand};
 use crate::disk::SourceConfig;
@@ -15,7 +15,7 @@ impl Simulation {
     pub(crate) fn execute_sql_command(&mut self, order: &PendingCommand) -> Outcome {
         let id = order.process;
         match &order.directive {
-            AgentCommand::Follow {
+            AgentCommand::StartReplication {
                 source,
                 source_uuid,
                 within,
@@ -52,7 +52,7 @@ impl Simulation {
             }
             AgentCommand::CommitEmpty { gtids } => self.commit_empty(id, gtids),
             AgentCommand::EnsureApp => self.ensure_app_account(id),
-            AgentCommand::Enforce | AgentCommand::PutBack { .. } => Outcome::Done,
+            AgentCommand::Enforce | AgentCommand::RevertSettings { .. } => Outcome::Done,
             AgentCommand::Initialize
             | AgentCommand::DropArchive { .. }
             | AgentCommand::Clone { .. }
@@ -62,7 +62,7 @@ impl Simulation {
             | AgentCommand::Fence
             | AgentCommand::FenceSelf
             | AgentCommand::Stop
-            | AgentCommand::Trim { .. }
+            | AgentCommand::TruncateBinlog { .. }
             | AgentCommand::Discard { .. } => Outcome::Failed,
         }
     }
@@ -208,7 +208,9 @@ impl Simulation {
             volume.noted.not_strict.insert(epoch);
             volume.noted.not_strict.insert(volume.noted.epoch);
         }
-        let noted = self.volume_of(id).map_or(0, |volume| volume.noted.epoch);
+        let noted = self
+            .volume_of(id)
+            .map_or(Epoch(0), |volume| volume.noted.epoch);
         if let Some((server, _)) = self.server_and_data(id)
             && server.serving.is_some()
         {
@@ -226,8 +228,8 @@ impl Simulation {
     pub(crate) fn enable_writes_at_version(
         &mut self,
         id: usize,
-        version: u64,
-        epoch: u64,
+        version: Version,
+        epoch: Epoch,
         k: u32,
     ) -> Outcome {
         if self.is_self_fenced(id, version) {

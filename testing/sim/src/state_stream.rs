@@ -1,6 +1,6 @@
 //! Models the stream over which an agent reports its state to the operators.
 
-use katazuke_core::observed::{Agent, Mysqld as ObservedMysqld};
+use katazuke_core::observed::{Agent, Job, Mysqld as ObservedMysqld};
 
 use crate::disk::AgentRecord;
 use crate::event::Event;
@@ -41,7 +41,7 @@ impl Simulation {
             // The real one has its turn and no job.
             job: (process.job.as_ref())
                 .filter(|job| job.name != "Trim")
-                .map(|job| job.name.to_owned()),
+                .map(|job| Job::parse(job.name)),
             job_failure: process.job_failure.clone(),
             archives: Vec::new(), // how long one is kept is not modelled
             unchanged_milliseconds: 0,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use gtid::GtidSet;
 use katazuke_core::notation;
 use katazuke_core::observed::{ReadPolicy, ReplicaShortagePolicy, Volume as ObservedVolume};
-use katazuke_core::record::{DurabilityLevel, Ordinal};
+use katazuke_core::record::{DurabilityLevel, Ordinal, Version};
 
 use crate::autonomous::PeerEvent;
 use crate::coverage::EventCounters;
@@ -76,7 +76,7 @@ pub(crate) struct Simulation {
     pub(crate) hash: u64,
     pub(crate) violation: Option<String>,
     /// Servers that were opened, by their uuid: at which version of the record.
-    pub(crate) opened: BTreeMap<gtid::Uuid, u64>,
+    pub(crate) opened: BTreeMap<gtid::Uuid, Version>,
     pub(crate) disks_lost: u32,
     /// Hashes of the pictures that were judged, if they are counted.
     pub(crate) states: Option<std::collections::BTreeSet<u64>>,
@@ -307,7 +307,7 @@ impl Simulation {
             terminating: false,
             job: None,
             job_failure: None,
-            obeyed: 0,
+            obeyed: Version(0),
             mysqld: Mysqld::Gated,
             failed_starts: 0,
             said: Process::gated_state(),

@@ -8,8 +8,13 @@ use super::MutantsError;
 use super::list::Mutant;
 use testbed::host::{create_folder, project_root, read, run, write};
 
-/// The simulator and its workspace dependencies.
-const CRATES: [&str; 3] = ["crates/gtid", "crates/core", "testing/sim"];
+/// The simulator, its workspace dependencies and those of core's tests.
+const CRATES: [&str; 4] = [
+    "crates/gtid",
+    "crates/core",
+    "testing/scenario",
+    "testing/sim",
+];
 const WORKSPACE_FILES: [&str; 3] = ["Cargo.toml", "Cargo.lock", "rust-toolchain.toml"];
 
 /// The workspace in which mutants are built.

@@ -20,7 +20,7 @@ use gtid::{GtidSet, Uuid};
 
 use crate::observed::{ClientAccess, ReceiverState};
 use crate::reason::{AutonomousBlocker, PeerDefect, PeerRequirement};
-use crate::record::{Member, Ordinal, Record};
+use crate::record::{Epoch, Member, Ordinal, Record, Version};
 
 /// The agent acts autonomously after this long without an operator on its watch stream.
 pub const OPERATOR_TIMEOUT_MILLISECONDS: u64 = 10_000;
@@ -29,9 +29,9 @@ pub const OPERATOR_TIMEOUT_MILLISECONDS: u64 = 10_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredTopology {
     /// The record version, the highest that this agent has seen.
-    pub version: u64,
+    pub version: Version,
     /// The epoch of that version.
-    pub epoch: u64,
+    pub epoch: Epoch,
     /// The desired number of instances (N).
     pub instances: u32,
     /// The primary of the epoch.
@@ -75,7 +75,7 @@ pub struct LocalInstance {
     /// The stored topology; `None` if the last command carried none.
     pub topology: Option<StoredTopology>,
     /// The version of the last `FenceSelf`.
-    pub fenced_version: Option<u64>,
+    pub fenced_version: Option<Version>,
     /// A local reason to stay stopped, such as a `Stop` command or a terminating Pod.
     pub blocked_reason: Option<String>,
     /// The state of the local mysqld.
@@ -123,7 +123,7 @@ pub struct PeerReport {
     pub incarnation: String,
     /// The highest persisted record version, read after the other fields. A fence is persisted
     /// before it takes effect, so they predate any fence with a higher version.
-    pub seen_version: u64,
+    pub seen_version: Version,
     /// The server UUID.
     pub uuid: Option<Uuid>,
     /// The executed and retrieved GTIDs (R), if known.

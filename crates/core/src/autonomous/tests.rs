@@ -21,8 +21,8 @@ fn member(ordinal: u32) -> Member {
 fn stored_topology() -> StoredTopology {
     StoredTopology {
         standby: false,
-        version: 7,
-        epoch: 2,
+        version: Version(7),
+        epoch: Epoch(2),
         instances: 3,
         primary: Some(member(0)),
         k: 1,
@@ -81,7 +81,7 @@ fn running_primary_with(change: impl FnOnce(&mut LocalServer)) -> LocalInstance 
 fn connecting_peer(ordinal: u32) -> (Ordinal, PeerReport) {
     let peer = PeerReport {
         incarnation: format!("life-{ordinal}"),
-        seen_version: 6,
+        seen_version: Version(6),
         uuid: Some(uuid(ordinal)),
         received: Some(gtids_up_to(8)),
         replication: Some(PeerReplication {
@@ -118,7 +118,7 @@ fn modified_peer(
 /// A peer that a failover has fenced (fo-1).
 fn fenced_peer(ordinal: u32) -> (Ordinal, PeerReport) {
     modified_peer(connecting_peer(ordinal), |peer| {
-        peer.seen_version = 8;
+        peer.seen_version = Version(8);
         stop_receiver(peer);
     })
 }
@@ -237,14 +237,14 @@ fn newer_peer_version_blocks_resume() {
             "instance 2 has seen HA record version 8 and this agent only 7",
         );
     }
-    let ahead = modified_peer(caught_up_peer(1), |peer| peer.seen_version = 8);
+    let ahead = modified_peer(caught_up_peer(1), |peer| peer.seen_version = Version(8));
     assert_blocked(
         &running_primary(),
         [ahead, caught_up_peer(2)],
         "instance 1 has seen HA record version 8",
     );
     // A peer at the same version does not block the start.
-    let same = modified_peer(connecting_peer(1), |peer| peer.seen_version = 7);
+    let same = modified_peer(connecting_peer(1), |peer| peer.seen_version = Version(7));
     assert_eq!(step(&stopped_primary(), [same]), AutonomousStep::Boot);
 }
 
@@ -259,7 +259,7 @@ fn local_state_blocks_resume_without_querying_peers() {
         ),
         (
             LocalInstance {
-                fenced_version: Some(7),
+                fenced_version: Some(Version(7)),
                 ..stopped_primary()
             },
             "was fenced at HA record version 7",
@@ -311,7 +311,7 @@ fn local_state_blocks_resume_without_querying_peers() {
     }
     // The failover was aborted after the fence.
     let aborted = LocalInstance {
-        fenced_version: Some(6),
+        fenced_version: Some(Version(6)),
         ..stopped_primary()
     };
     assert_eq!(step(&aborted, [connecting_peer(1)]), AutonomousStep::Boot);

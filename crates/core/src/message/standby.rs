@@ -8,12 +8,11 @@ impl Render for StandbyReason {
     fn render(&self, observed: &Observed) -> String {
         let primary = primary_name(observed);
         match self {
-            Self::Seeding { instance, job } => {
-                let stage = job.as_ref().and_then(|job| job.split_once(": "));
+            Self::Seeding { instance, stage } => {
                 format!(
                     "{} is getting the initial data of the standby.{}",
                     observed.name(*instance),
-                    optional(stage.map(|(_, stage)| format!("Current step: {stage}.")))
+                    optional(stage.as_ref().map(|stage| format!("Current step: {stage}.")))
                 )
             }
             Self::Healthy => {

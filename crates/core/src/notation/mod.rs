@@ -11,19 +11,12 @@
 //!
 //! A single hex digit abbreviates the UUID that repeats it. Omitted values default to a steady
 //! state: the Pod is running and the agent's report is at the record's version.
+//!
+//! Only tests read the format, so its parser is in `testing/scenario`.
 
-mod adoption;
-mod cluster;
-mod disk;
-mod parse;
 mod print;
 mod print_agent;
 mod print_snapshot;
-mod server;
-mod source;
-mod stored_record;
-mod tokens;
 
-pub use parse::{ParseError, parse_snapshot};
 pub use print::{format_gtids, format_plan};
 pub use print_snapshot::format_snapshot;

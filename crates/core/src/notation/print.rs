@@ -90,7 +90,7 @@ fn format_command(command: &AgentCommand) -> String {
         | AgentCommand::EnsureApp
         | AgentCommand::Enforce => name.to_owned(),
         AgentCommand::Clone { donor, .. } => format!("{name} donor={donor}"),
-        AgentCommand::Follow { source, within, .. } => {
+        AgentCommand::StartReplication { source, within, .. } => {
             format!("{name} source={source} within={}", format_gtids(within))
         }
         AgentCommand::Admit { source_uuid } => {
@@ -101,11 +101,11 @@ fn format_command(command: &AgentCommand) -> String {
         AgentCommand::Freeze {
             wait_milliseconds, ..
         } => format!("{name} wait={wait_milliseconds}ms"),
-        AgentCommand::Trim { epoch, kept } | AgentCommand::Discard { epoch, kept } => {
+        AgentCommand::TruncateBinlog { epoch, kept } | AgentCommand::Discard { epoch, kept } => {
             format!("{name} epoch={epoch} kept={}", format_gtids(kept))
         }
         AgentCommand::CommitEmpty { gtids } => format!("{name} {}", format_gtids(gtids)),
-        AgentCommand::PutBack { settings } => format!("{name} {}", settings.join(",")),
+        AgentCommand::RevertSettings { settings } => format!("{name} {}", settings.join(",")),
         AgentCommand::DiscardRelayLogs { kept } => format!("{name} kept={}", format_gtids(kept)),
         AgentCommand::DropArchive {
             name: archive,

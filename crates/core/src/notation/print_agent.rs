@@ -5,15 +5,17 @@ use std::collections::BTreeSet;
 use super::print::{format_gtids, format_member, format_uuid};
 use super::print_snapshot::LineBuilder;
 use crate::observed::{
-    BinlogCoordinates, BinlogSummary, ClientAccess, DataDirState, ReceiverState,
-    RelayLogDurability, Replication, RollbackMethod, Server, StoredRecord,
+    BinlogCoordinates, BinlogSummary, ClientAccess, Comparison, DataDirState, ReceiverState,
+    RelayLogDurability, Replication, RollbackMethod, Server, SourceLink, SourceState, StoredRecord,
+    Upstream,
 };
-use crate::record::{DurabilityLevel, Ordinal};
+use crate::record::{DurabilityLevel, Ordinal, Version};
 
 pub(super) fn write_server(
     line: &mut LineBuilder,
     server: &Server,
-    (seen, enforce): (u64, DurabilityLevel),
+    seen: Version,
+    enforce: DurabilityLevel,
     ordinals: &BTreeSet<Ordinal>,
 ) {
     line.value("running", format_uuid(server.uuid));
@@ -54,7 +56,7 @@ pub(super) fn write_server(
     }
     line.flag_if(!server.app_ready, "no-app");
     if let Some(link) = &server.source {
-        super::source::write_link(line, link);
+        write_source_link(line, link);
     }
     match &server.unlocked_accounts {
         None => line.value("open-to", "unknown"),
@@ -89,8 +91,17 @@ fn write_replication(line: &mut LineBuilder, replication: &Replication) {
     line.value_if("lag", replication.lag_seconds);
     line.flag_if(replication.relay_log_full, "relay-log-full");
     line.quoted("applier-waits", replication.applier_lock_wait.as_deref());
-    line.quoted("receiver-error", replication.receiver_error.as_deref());
-    line.quoted("applier-error", replication.applier_error.as_deref());
+    line.quoted(
+        "receiver-error",
+        replication
+            .receiver_error
+            .as_ref()
+            .map(|error| &*error.text),
+    );
+    line.quoted(
+        "applier-error",
+        replication.applier_error.as_ref().map(|error| &*error.text),
+    );
 }
 
 fn format_position(position: BinlogCoordinates) -> Option<String> {
@@ -158,4 +169,36 @@ pub(super) fn format_stored_record(stored: &StoredRecord) -> Option<String> {
     line.flag_if(topology.standby, "standby");
     line.flag_if(*enforce == DurabilityLevel::Fsynced, "fsynced");
     Some(line.to_string())
+}
+
+fn write_source_link(line: &mut LineBuilder, link: &SourceLink) {
+    let (keyword, detail) = match &link.state {
+        SourceState::Connecting => ("connecting", None),
+        SourceState::Unreachable(error) => ("unreachable", Some(error.clone())),
+        SourceState::Stopped(cause) => ("stopped", Some(cause.clone())),
+        SourceState::Diverged(gtids) => ("diverged", Some(format_gtids(gtids))),
+        SourceState::Following => ("following", None),
+        SourceState::CatchingUp => ("catching-up", None),
+        SourceState::CaughtUp => ("caught-up", None),
+    };
+    line.value("source", keyword);
+    line.quoted("source-detail", detail.as_deref());
+    line.value_unless_default("source-lag", link.lag_seconds, &0);
+    match &link.comparison {
+        Some(Comparison::Pending(message)) => line.quoted("source-pending", Some(message)),
+        Some(Comparison::Equal(message)) => line.quoted("source-equal", Some(message)),
+        Some(Comparison::Different(message)) => line.quoted("source-different", Some(message)),
+        None => {}
+    }
+    match &link.upstream {
+        Some(Upstream::Channel { host, is_running }) => {
+            if *is_running {
+                line.quoted("source-replica-of", Some(host));
+            } else {
+                line.quoted("source-stopped-replica-of", Some(host));
+            }
+        }
+        Some(Upstream::Group) => line.flag_if(true, "source-in-group"),
+        None => {}
+    }
 }

@@ -7,9 +7,9 @@ use std::fmt::Display;
 use super::print::{format_gtids, format_record, role_keyword};
 use super::print_agent::{format_stored_record, write_data_dir, write_server};
 use crate::observed::{
-    Agent, Instance, ManualFences, Mysqld, Observed, OperatingMode, Pod, Pvc, ReadPolicy,
-    RebuildPolicy, ReplicaShortagePolicy, RetentionMark, RetentionReason, ScaleDownPolicy, Seen,
-    Spec, Volume, WaitDurations,
+    AdoptionFacts, Agent, IgnoredAdoption, Instance, ManualFences, Mysqld, Observed, OperatingMode,
+    Pod, Pvc, ReadPolicy, RebuildPolicy, ReplicaShortagePolicy, RetentionMark, RetentionReason,
+    ScaleDownPolicy, Seen, SourceRequest, Spec, Volume, WaitDurations,
 };
 use crate::record::{DurabilityLevel, Ordinal};
 use crate::storage::disk_space::DiskSpace;
@@ -53,7 +53,7 @@ pub fn format_snapshot(observed: &Observed) -> String {
         let all: Vec<String> = managed.chain(fallback).collect();
         lines.push(format!("writers: {}", all.join(",")));
     }
-    lines.extend(super::adoption::format(observed.adoption));
+    lines.extend(adoption_line(observed.adoption));
     for key in &observed.unknown_annotations {
         lines.push(format!("unknown: {key}"));
     }
@@ -189,7 +189,7 @@ fn spec_line(spec: &Spec) -> LineBuilder {
         line.milliseconds(key, Some(seconds.saturating_mul(1000)), Some(0));
     }
     line.flag_if(*adopts, "adopts");
-    line.value_if("source", source.map(super::source::request_keyword));
+    line.value_if("source", source.map(source_keyword));
     match mode {
         OperatingMode::Run => {}
         OperatingMode::Paused => line.value("mode", "paused"),
@@ -197,6 +197,26 @@ fn spec_line(spec: &Spec) -> LineBuilder {
         OperatingMode::Deleting => line.value("mode", "deleting"),
     }
     line
+}
+
+fn source_keyword(request: SourceRequest) -> &'static str {
+    match request {
+        SourceRequest::Follow => "follow",
+        SourceRequest::Promote => "promote",
+        SourceRequest::ForcePromote => "force",
+    }
+}
+
+fn adoption_line(facts: AdoptionFacts) -> Option<String> {
+    let foreign = facts.has_foreign_data.then_some("foreign-data");
+    let ignored = facts.ignored.map(|ignored| match ignored {
+        IgnoredAdoption::Malformed => "malformed",
+        IgnoredAdoption::OwnUid => "own-uid",
+        IgnoredAdoption::NoPvcs => "no-pvcs",
+        IgnoredAdoption::HasRecord => "has-record",
+    });
+    let words: Vec<&str> = foreign.into_iter().chain(ignored).collect();
+    (!words.is_empty()).then(|| format!("adoption: {}", words.join(" ")))
 }
 
 /// The value of the `fenced` annotation, with `/out` after fences that are in effect.
@@ -307,7 +327,7 @@ fn instance_line(observed: &Observed, ordinal: Ordinal, instance: &Instance) -> 
     }
     line.value_if(
         "refused",
-        rejection.as_ref().map(|rejection| &rejection.command),
+        rejection.as_ref().map(|rejection| &rejection.name),
     );
     line
 }
@@ -348,7 +368,8 @@ fn write_agent(line: &mut LineBuilder, observed: &Observed, ordinal: Ordinal, ag
             write_server(
                 line,
                 reported,
-                (agent.seen_version, record.enforce),
+                agent.seen_version,
+                record.enforce,
                 &ordinals,
             );
         }
@@ -376,7 +397,7 @@ fn write_agent(line: &mut LineBuilder, observed: &Observed, ordinal: Ordinal, ag
         line.value("not-strict", epoch);
     }
     line.flag_if(agent.terminating, "terminating");
-    line.quoted("job", agent.job.as_deref());
+    line.quoted("job", agent.job.as_ref().map(|job| &*job.description));
     line.quoted("job-failure", agent.job_failure.as_deref());
     line.milliseconds("settled", Some(agent.unchanged_milliseconds), Some(60_000));
     line.milliseconds("unanswered", Some(agent.unresponsive_milliseconds), Some(0));

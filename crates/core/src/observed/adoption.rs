@@ -21,13 +21,3 @@ pub enum IgnoredAdoption {
     /// The cluster has an HA record that does not use those PVCs.
     HasRecord,
 }
-
-impl IgnoredAdoption {
-    /// Each variant with its keyword in the snapshot notation.
-    pub(crate) const KEYWORDS: [(Self, &str); 4] = [
-        (Self::Malformed, "malformed"),
-        (Self::OwnUid, "own-uid"),
-        (Self::NoPvcs, "no-pvcs"),
-        (Self::HasRecord, "has-record"),
-    ];
-}

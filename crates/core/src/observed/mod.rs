@@ -7,6 +7,7 @@ mod drift;
 mod manual_changes;
 mod membership;
 mod names;
+mod parsed;
 mod role;
 mod server;
 mod source;
@@ -18,8 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gtid::{GtidSet, Uuid};
 
-use crate::reason::PromotionBlocker;
-use crate::record::{Ordinal, Record};
+use crate::reason::{PodFailure, PromotionBlocker};
+use crate::record::{Epoch, Ordinal, Record, Version};
 use crate::replication::routing::PrimaryEndpoints;
 use crate::requests::approval::Approval;
 use crate::storage::disk_space::DiskSpace;
@@ -32,6 +33,9 @@ pub use desired::{
     ScaleDownPolicy, Spec, SwitchoverRequest, WaitDurations,
 };
 pub use drift::SettingDrift;
+pub use parsed::{
+    Job, JobKind, RejectedCommand, RejectedKind, ReplicationError, ReplicationErrorKind,
+};
 pub use role::Role;
 pub use server::{
     BinlogCoordinates, ClientAccess, ReceiverState, RelayLogDurability, Replication, Server,
@@ -124,17 +128,6 @@ pub struct Instance {
     pub rejection: Option<RejectedCommand>,
 }
 
-/// A rejected command. It is kept only in memory, so a restarted operator retries it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RejectedCommand {
-    /// The command's name.
-    pub command: String,
-    /// The record version that the command carried.
-    pub version: u64,
-    /// The agent's error message.
-    pub message: String,
-}
-
 /// The state of a Pod that is relevant to clustering.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pod {
@@ -152,6 +145,36 @@ pub struct Pod {
     pub problem: Option<String>,
     /// The reason for that message, such as `ImagePullBackOff` or `Unschedulable`.
     pub problem_reason: Option<String>,
+}
+
+impl Pod {
+    /// See the kubelet's `images/types.go`.
+    pub(crate) fn cannot_pull_image(&self) -> bool {
+        matches!(
+            self.problem_reason.as_deref(),
+            Some("ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull" | "InvalidImageName")
+        )
+    }
+
+    /// Whether the reason implies that no container was created. See the kubelet's
+    /// `kuberuntime/kuberuntime_container.go`.
+    pub(crate) fn never_ran(&self) -> bool {
+        self.cannot_pull_image()
+            || matches!(
+                self.problem_reason.as_deref(),
+                Some("Unschedulable" | "CreateContainerConfigError")
+            )
+    }
+
+    /// The failure that Kubernetes reports for a Pod that is not running.
+    pub(crate) fn failure(&self) -> Option<PodFailure> {
+        let problem = self.problem.clone()?;
+        Some(if self.cannot_pull_image() {
+            PodFailure::ImagePull(problem)
+        } else {
+            PodFailure::Other(problem)
+        })
+    }
 }
 
 /// The state of a PersistentVolumeClaim.
@@ -179,11 +202,11 @@ pub struct Agent {
     /// Changes with a node reboot, a new Pod or a loss of relay logs.
     pub incarnation: String,
     /// Highest version that it has persisted.
-    pub seen_version: u64,
+    pub seen_version: Version,
     /// Version at which it fenced itself.
-    pub self_fenced: Option<u64>,
+    pub self_fenced: Option<Version>,
     /// Epochs in which commits may have been confirmed without k acknowledgements.
-    pub not_strict: BTreeSet<u64>,
+    pub not_strict: BTreeSet<Epoch>,
     /// The state of the data volume.
     pub volume: Volume,
     /// The state of the mysqld process.
@@ -192,8 +215,7 @@ pub struct Agent {
     pub no_op_gtids: GtidSet,
     /// The agent has received SIGTERM.
     pub terminating: bool,
-    /// A description of the running background job, such as a clone.
-    pub job: Option<String>,
+    pub job: Option<Job>,
     /// The error of the last background job.
     pub job_failure: Option<String>,
     /// How long this state has been unchanged.
@@ -263,7 +285,7 @@ pub struct RollbackMarker {
     /// The server whose transactions are rolled back.
     pub uuid: Uuid,
     /// The epoch of the `deposed` entry that justified the rollback.
-    pub epoch: u64,
+    pub epoch: Epoch,
     /// The GTIDs to retain.
     pub kept: GtidSet,
     pub method: RollbackMethod,
@@ -326,7 +348,16 @@ impl Agent {
 
     /// The progress of a running `CatchUp` job.
     pub(crate) fn apply_progress(&self) -> Option<&str> {
-        self.job.as_ref()?.strip_prefix("CatchUp: ")
+        self.job
+            .as_ref()
+            .filter(|job| job.kind == JobKind::CatchUp)?
+            .stage()
+    }
+
+    pub fn is_cloning(&self) -> bool {
+        self.job
+            .as_ref()
+            .is_some_and(|job| job.kind == JobKind::Clone)
     }
 
     /// The data directory, only while mysqld is stopped and cannot change it.

@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 
 use gtid::{GtidSet, Uuid};
 
-use super::{SettingDrift, SourceLink};
+use super::{ReplicationError, SettingDrift, SourceLink};
 use crate::reason::PromotionBlocker;
-use crate::record::Ordinal;
+use crate::record::{Ordinal, Version};
 
 /// The state of a running server.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Server {
     /// The agent's highest record version when this state was read.
-    pub as_of_version: u64,
+    pub as_of_version: Version,
     pub uuid: Uuid,
     /// @@version, as numbers.
     pub version: (u16, u16, u16),
@@ -114,10 +114,8 @@ pub struct Replication {
     pub relay_log_full: bool,
     /// The thread state of a lagging applier that is waiting for a lock.
     pub applier_lock_wait: Option<String>,
-    /// The receiver's last error.
-    pub receiver_error: Option<String>,
-    /// Applier's last error.
-    pub applier_error: Option<String>,
+    pub receiver_error: Option<ReplicationError>,
+    pub applier_error: Option<ReplicationError>,
 }
 
 impl Server {
@@ -141,15 +139,15 @@ impl Server {
     }
 
     /// The error that stopped the applier.
-    pub fn applier_error(&self) -> Option<&str> {
-        self.replication.as_ref()?.applier_error.as_deref()
+    pub fn applier_error(&self) -> Option<&ReplicationError> {
+        self.replication.as_ref()?.applier_error.as_ref()
     }
 
     /// The applier's error, if received transactions remain unapplied.
     pub(crate) fn blocking_applier_error(&self) -> Option<PromotionBlocker> {
         let error = self.applier_error()?;
         (!self.executed.contains(&self.received()))
-            .then(|| PromotionBlocker::ApplierError(error.to_owned()))
+            .then(|| PromotionBlocker::ApplierError(error.text.clone()))
     }
 
     /// The replica status, if the receiver is connected to this source.

@@ -4,7 +4,7 @@
 //! version, and wait for k acknowledgements. At least k members must hold all its data.
 
 use crate::observed::{Observed, Server};
-use crate::record::{Ordinal, Record};
+use crate::record::{Ordinal, Record, Version};
 use crate::replication::semisync::{attached_ackers, cannot_acknowledge, has_received_all};
 
 /// Clears `adopted` once the record is verified, which re-enables failover.
@@ -34,7 +34,7 @@ pub(super) fn needs_command(observed: &Observed) -> bool {
     }
 }
 
-fn is_record_unenforced(observed: &Observed, primary: &Server, since: u64) -> bool {
+fn is_record_unenforced(observed: &Observed, primary: &Server, since: Version) -> bool {
     // An instance that has not seen the record may still obey an older command.
     let may_acknowledge = |ordinal: &Ordinal| {
         observed.record.acker(*ordinal).is_none() && !cannot_acknowledge(observed, *ordinal)

@@ -4,7 +4,7 @@
 use super::PlanBuilder;
 use crate::action::AgentCommand;
 use crate::observed::{Agent, Mysqld, Observed, Seen, Volume};
-use crate::record::{Bootstrap, Member, Ordinal, Record};
+use crate::record::{Bootstrap, Epoch, Member, Ordinal, Record};
 
 const INITIAL_PRIMARY: Ordinal = Ordinal(0);
 
@@ -72,7 +72,7 @@ fn record_initial_primary(
         .uuid()
         .filter(|_| matches!(agent.mysqld, Mysqld::Stopped { .. }))?;
     Some(Record {
-        epoch: 1,
+        epoch: Epoch(1),
         primary: Some(Member {
             ordinal: bootstrap.instance,
             uuid,

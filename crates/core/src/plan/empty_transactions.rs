@@ -2,7 +2,7 @@
 
 use super::PlanBuilder;
 use crate::action::AgentCommand;
-use crate::observed::{Observed, Server};
+use crate::observed::{Observed, RejectedKind, Server};
 use crate::record::Ordinal;
 use crate::replication::no_op_gtids::next_empty_transactions;
 use crate::replication::semisync::responsive_ackers;
@@ -26,7 +26,7 @@ pub(super) fn plan(
     // An older agent rejects the command. Its successor reconciles the transactions.
     let instance = observed.instances.get(&primary);
     let rejection = instance.and_then(|instance| instance.rejection.as_ref());
-    if rejection.is_none_or(|rejection| rejection.command != command.name()) {
+    if rejection.is_none_or(|rejection| rejection.kind != RejectedKind::CommitEmpty) {
         steps.send(observed, primary, command);
     }
 }

@@ -167,7 +167,7 @@ fn record_new_primary(observed: &Observed, candidate: &Candidate) -> Option<Reco
     };
     let to = candidate.member.member.clone();
     Some(Record {
-        epoch: next.epoch + 1,
+        epoch: next.epoch.next(),
         transition: Some(Transition {
             id: next
                 .transition
@@ -206,7 +206,11 @@ fn abort(observed: &Observed) -> Record {
     let next = observed.record.next();
     // Keep an epoch with unreplicated commits until k members hold them. A new epoch would hide its
     // `notStrict` mark.
-    let epoch = next.epoch + u64::from(unreplicated_commits_reason(observed).is_none());
+    let epoch = if unreplicated_commits_reason(observed).is_none() {
+        next.epoch.next()
+    } else {
+        next.epoch
+    };
     Record {
         transition: None,
         epoch,

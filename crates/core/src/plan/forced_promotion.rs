@@ -87,7 +87,7 @@ fn record_new_primary(
     }
     Some(Record {
         k: next_epoch_acks(observed, to.ordinal),
-        epoch: epoch + 1,
+        epoch: epoch.next(),
         transition: Some(Transition {
             step: TransitionPhase::Promoting,
             kind: TransitionType::Failover,

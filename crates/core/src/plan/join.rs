@@ -7,7 +7,7 @@ use super::primary::{is_clone_running, select_donor};
 use crate::action::{Action, AgentCommand};
 use crate::observed::{ClientAccess, Observed, RebuildPolicy, Seen};
 use crate::reason::PodDeletionCause;
-use crate::record::{Member, Ordinal, Record, TransitionPhase};
+use crate::record::{Epoch, Member, Ordinal, Record, TransitionPhase};
 use crate::replication::classified::Classified;
 use crate::replication::membership::is_acker_or_rejoining;
 use crate::replication::no_op_gtids::allowed_gtids;
@@ -148,7 +148,7 @@ fn plan_replica(
         }
         ReplicaState::NeedsDetach => steps.send(observed, ordinal, AgentCommand::Fence),
         ReplicaState::NeedsAttach => {
-            let follow = AgentCommand::Follow {
+            let follow = AgentCommand::StartReplication {
                 source: primary.ordinal,
                 source_uuid: primary.uuid,
                 within: allowed_gtids(observed, server),
@@ -173,7 +173,11 @@ fn plan_replica(
         }
         // Truncation keeps the data and saves what it removes, so policy `Manual` allows it.
         ReplicaState::NeedsTruncation { epoch, kept, .. } => {
-            steps.send(observed, ordinal, AgentCommand::Trim { epoch, kept });
+            steps.send(
+                observed,
+                ordinal,
+                AgentCommand::TruncateBinlog { epoch, kept },
+            );
         }
         ReplicaState::NeedsReclone {
             epoch,
@@ -239,7 +243,7 @@ fn disable_reads(observed: &Observed, ordinal: Ordinal, steps: &mut PlanBuilder)
 fn plan_reclone(
     observed: &Classified<'_>,
     ordinal: Ordinal,
-    epoch: u64,
+    epoch: Epoch,
     kept: gtid::GtidSet,
     steps: &mut PlanBuilder,
 ) {

@@ -125,7 +125,7 @@ pub(super) fn restart_unhealthy(observed: &Observed) -> PlanBuilder {
 pub(super) fn replace_unrecoverable(observed: &Observed) -> PlanBuilder {
     let mut steps = delete_terminated(observed);
     for (ordinal, pod) in outdated_pods(observed) {
-        let needed_for_quorum = observed.record.acker(ordinal).is_some() && !never_ran(pod);
+        let needed_for_quorum = observed.record.acker(ordinal).is_some() && !pod.never_ran();
         if pod.problem.is_some() && observed.agent(ordinal).is_none() && !needed_for_quorum {
             steps.push(delete_pod(
                 ordinal,
@@ -135,23 +135,6 @@ pub(super) fn replace_unrecoverable(observed: &Observed) -> PlanBuilder {
         }
     }
     steps
-}
-
-/// Whether the Pod's reason implies that no container was created. See the kubelet's
-/// `images/types.go` and `kuberuntime/kuberuntime_container.go`.
-fn never_ran(pod: &Pod) -> bool {
-    let reason = pod.problem_reason.as_deref();
-    reason.is_some_and(|reason| {
-        [
-            "Unschedulable",
-            "ErrImagePull",
-            "ImagePullBackOff",
-            "ErrImageNeverPull",
-            "InvalidImageName",
-            "CreateContainerConfigError",
-        ]
-        .contains(&reason)
-    })
 }
 
 fn delete_terminated(observed: &Observed) -> PlanBuilder {

@@ -3,8 +3,8 @@
 
 use super::{PlanBuilder, join};
 use crate::action::{Action, AgentCommand};
-use crate::observed::{ClientAccess, Mysqld, Observed, ReadPolicy, Server};
-use crate::record::{Member, Record, Transition, TransitionPhase, TransitionType};
+use crate::observed::{Agent, ClientAccess, Mysqld, Observed, ReadPolicy, Server};
+use crate::record::{Member, Record, Transition, TransitionPhase, TransitionType, Version};
 use crate::replication::classified::Classified;
 use crate::replication::primary_health::{has_login_deadlock, unreplicated_commits_reason};
 use crate::replication::replica_state::{RESTART_AFTER_MILLISECONDS, ReplicaState};
@@ -89,7 +89,7 @@ pub(super) fn promote(observed: &Classified<'_>) -> PlanBuilder {
     let since = record
         .transition
         .as_ref()
-        .map_or(0, |transition| transition.since);
+        .map_or(Version(0), |transition| transition.since);
     let opened = server.access == ClientAccess::Writes;
     let promoted = server.replication.is_none() && server.semi_sync.is_some();
     // A member with a new incarnation needs its own transition (R5), so this one must end.
@@ -115,7 +115,7 @@ fn prepare_for_writes(
     observed: &Classified<'_>,
     primary: &Member,
     server: &Server,
-    since: u64,
+    since: Version,
 ) -> PlanBuilder {
     let mut steps = PlanBuilder::default();
     let record = &observed.record;
@@ -209,7 +209,7 @@ fn is_allowed_during_promotion(action: &Action) -> bool {
         Action::SendCommand { command, .. } => {
             matches!(
                 command,
-                AgentCommand::Follow { .. } | AgentCommand::FenceSelf
+                AgentCommand::StartReplication { .. } | AgentCommand::FenceSelf
             )
         }
         Action::WriteRecord(_)
@@ -321,7 +321,7 @@ pub(super) fn acks_to_enforce(observed: &Observed) -> u32 {
 }
 
 /// The version at which the current increase of k started.
-fn ack_increase_version(record: &Record) -> Option<u64> {
+fn ack_increase_version(record: &Record) -> Option<Version> {
     let transition = record.transition.as_ref()?;
     let raising = transition.kind == TransitionType::Reconfigure && transition.out.is_empty();
     raising.then_some(transition.since)
@@ -353,7 +353,11 @@ pub(super) fn raise_required_acks(observed: &Observed) -> Option<Record> {
             let enforced = server.semi_sync == Some(desired) && server.as_of_version >= since;
             (enforced && holders >= desired as usize).then(|| Record {
                 k: desired,
-                epoch: record.epoch + u64::from(record.k == 0),
+                epoch: if record.k == 0 {
+                    record.epoch.next()
+                } else {
+                    record.epoch
+                },
                 transition: None,
                 ..record.next()
             })
@@ -386,7 +390,7 @@ pub(super) fn renew_epoch(observed: &Observed) -> Option<Record> {
         && attached_ackers(observed).len() >= record.k as usize
         && is_fully_replicated(observed, server);
     due.then(|| Record {
-        epoch: record.epoch + 1,
+        epoch: record.epoch.next(),
         not_strict: None,
         ..record.next()
     })
@@ -410,14 +414,10 @@ fn begin_ack_increase(record: &Record) -> Record {
 
 /// Whether any instance is being cloned.
 pub(super) fn is_clone_running(observed: &Observed) -> bool {
-    observed.instances.values().any(|instance| {
-        instance.agent.present().is_some_and(|agent| {
-            agent
-                .job
-                .as_ref()
-                .is_some_and(|job| job.starts_with("Clone"))
-        })
-    })
+    observed
+        .instances
+        .values()
+        .any(|instance| instance.agent.present().is_some_and(Agent::is_cloning))
 }
 
 /// Selects a clone donor: a healthy member, or else a primary without waiting commits (section 10).

@@ -3,7 +3,7 @@
 
 use super::PlanBuilder;
 use crate::action::AgentCommand;
-use crate::observed::{Observed, RollbackArchive};
+use crate::observed::{Observed, RejectedKind, RollbackArchive};
 use crate::record::Ordinal;
 
 /// The margin for clock skew, because the agent rechecks the age by its own clock.
@@ -35,7 +35,7 @@ fn oldest_expired(observed: &Observed) -> Option<(Ordinal, &RollbackArchive)> {
     };
     let instances = observed.instances.iter().filter(|(_, instance)| {
         let rejected = instance.rejection.as_ref();
-        rejected.is_none_or(|rejection| rejection.command != "DropArchive")
+        rejected.is_none_or(|rejection| rejection.kind != RejectedKind::DropArchive)
     });
     instances
         .filter_map(|(ordinal, instance)| Some((*ordinal, instance.agent.present()?)))

@@ -15,7 +15,7 @@ pub(super) fn revert_drift(observed: &Observed) -> PlanBuilder {
             .map(|drift| drift.name.clone())
             .collect();
         if !settings.is_empty() {
-            steps.send(observed, ordinal, AgentCommand::PutBack { settings });
+            steps.send(observed, ordinal, AgentCommand::RevertSettings { settings });
         }
     }
     steps

@@ -154,7 +154,11 @@ fn abort_switchover(observed: &Observed, transition: &Transition) -> Record {
     let next = observed.record.next();
     let handled_requests = updated_handled_requests(observed, transition);
     // The epoch is raised as in an aborted failover.
-    let epoch = next.epoch + u64::from(unreplicated_commits_reason(observed).is_none());
+    let epoch = if unreplicated_commits_reason(observed).is_none() {
+        next.epoch.next()
+    } else {
+        next.epoch
+    };
     Record {
         transition: None,
         epoch,
@@ -274,7 +278,7 @@ fn record_new_primary(
         .to_string(),
     };
     Some(Record {
-        epoch: next.epoch + 1,
+        epoch: next.epoch.next(),
         primary: Some(chosen.member.clone()),
         ackers: ackers.iter().map(|fenced| fenced.member.clone()).collect(),
         watermark,

@@ -3,7 +3,7 @@
 use gtid::{GtidSet, Uuid};
 
 use crate::observed::UnusedPvc;
-use crate::record::{Member, Ordinal};
+use crate::record::{Member, Ordinal, Version};
 
 /// Why an instance cannot report the newest HA record it has seen. Rendered as a predicate.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub enum RecordSourceGap {
     VolumeLocked,
     NoRecord,
     OtherCluster,
-    VersionNotStored(u64),
+    VersionNotStored(Version),
     VolumeUnknown,
 }
 
@@ -24,13 +24,13 @@ pub enum AdoptionBlocker {
     Instance(Ordinal, RecordSourceGap),
     NoAgent,
     NoPrimary {
-        version: u64,
+        version: Version,
     },
     TooFewAckers {
-        version: u64,
+        version: Version,
         required: u32,
     },
-    Transition(String, u64, Box<Self>),
+    Transition(String, Version, Box<Self>),
     ProgressUnknown,
     ReplicaAhead {
         replica: Ordinal,
@@ -40,7 +40,7 @@ pub enum AdoptionBlocker {
     UnreadVolume(UnusedPvc),
     Conflict {
         instances: Vec<Ordinal>,
-        version: u64,
+        version: Version,
     },
     PrimaryReplaced(Member, Uuid),
     PrimaryUuidUnknown(Member),
@@ -58,12 +58,12 @@ pub enum AdoptionReason {
     ForeignPvcs,
     ForeignVolume(Ordinal),
     UnexpectedData(Ordinal),
-    NewerVersion { instance: Ordinal, version: u64 },
+    NewerVersion { instance: Ordinal, version: Version },
     NewerVolume { volume: UnusedPvc, is_needed: bool },
     CannotReconstruct(AdoptionBlocker),
     CannotAdopt(AdoptionBlocker),
-    Adopting { primary: Ordinal, version: u64 },
-    Paused { primary: Ordinal, version: u64 },
+    Adopting { primary: Ordinal, version: Version },
+    Paused { primary: Ordinal, version: Version },
     ListingPvcs,
     AwaitingAgents,
     MissingPvcs(Vec<Ordinal>),

@@ -4,7 +4,7 @@ use gtid::{GtidSet, Uuid};
 
 use super::{AdoptionBlocker, PromotionBlocker};
 use crate::observed::IgnoredAdoption;
-use crate::record::{Member, Ordinal};
+use crate::record::{Epoch, Member, Ordinal, Version};
 use crate::requests::approval::{AnnotationKind, ApprovalKind};
 use crate::situation::Situation;
 
@@ -61,7 +61,7 @@ pub enum TargetBlocker {
 pub enum ApprovalBlocker {
     Malformed(String),
     WrongKind,
-    WrongEpoch(u64),
+    WrongEpoch(Epoch),
     WrongSituation(Situation),
     OmitsAcknowledged(GtidSet),
     Target(Ordinal, TargetBlocker),
@@ -72,8 +72,8 @@ pub enum ApprovalBlocker {
     },
     StatusCurrent,
     WrongVersion {
-        approved: u64,
-        newest: u64,
+        approved: Version,
+        newest: Version,
     },
     WrongPrimary {
         instance: Ordinal,

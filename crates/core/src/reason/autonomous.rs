@@ -2,7 +2,7 @@
 
 use gtid::{GtidSet, Uuid};
 
-use crate::record::Ordinal;
+use crate::record::{Ordinal, Version};
 
 /// Why a semi-sync replica does not count toward resuming the primary.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,13 +32,13 @@ pub enum AutonomousBlocker {
     Local(String),
     NoRecord,
     NotMember {
-        version: u64,
+        version: Version,
     },
     Transition {
         id: String,
     },
     SelfFenced {
-        version: u64,
+        version: Version,
     },
     SemiSyncDisabled {
         instances: u32,
@@ -53,8 +53,8 @@ pub enum AutonomousBlocker {
     },
     NewerRecord {
         peer: Ordinal,
-        version: u64,
-        local: u64,
+        version: Version,
+        local: Version,
     },
     TooFewPeers {
         requirement: PeerRequirement,

@@ -2,7 +2,7 @@
 
 use gtid::{GtidSet, Uuid};
 
-use crate::record::{Member, Ordinal};
+use crate::record::{Epoch, Member, Ordinal, Version};
 
 /// Why a replica cannot serve all the transactions it has received.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub enum FencingGap {
     DataLost,
     Restarted,
     RelayLogsLost,
-    VersionUnconfirmed(u64),
+    VersionUnconfirmed(Version),
     Starting,
     UuidChanged { found: Uuid, recorded: Uuid },
     GtidsNotRead,
@@ -42,7 +42,7 @@ pub enum VerificationGap {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FailoverBlocker {
     RecordUnconfirmed {
-        version: u64,
+        version: Version,
     },
     SemiSyncDisabled,
     UnacknowledgedCommits,
@@ -102,8 +102,8 @@ pub enum FailoverReason {
 /// Why a server is listed in `status.ha.deposed`, when no failure describes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DemotionCause {
-    Failover { epoch: u64 },
+    Failover { epoch: Epoch },
     Switchover { id: String },
-    ForcedPromotion { epoch: u64 },
-    PromotedWithLoss { epoch: u64 },
+    ForcedPromotion { epoch: Epoch },
+    PromotedWithLoss { epoch: Epoch },
 }

@@ -2,7 +2,7 @@
 
 use gtid::{GtidSet, Uuid};
 
-use crate::record::Ordinal;
+use crate::record::{Epoch, Ordinal};
 
 /// Why errant transactions cannot be proven to be unacknowledged (re-3).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -11,11 +11,11 @@ pub enum RollbackBlocker {
     NotFromFormerPrimary(Uuid),
     FromExternalServer(Uuid),
     KeptAtFailover { uuid: Uuid, gtids: GtidSet },
-    EpochNotStrict { uuid: Uuid, epoch: u64 },
-    ReportedByOwnAgent { epoch: u64 },
-    ReportedByAgent { instance: Ordinal, epoch: u64 },
-    InstanceRemoved { epoch: u64 },
-    AgentUnreachable { instance: Ordinal, epoch: u64 },
+    EpochNotStrict { uuid: Uuid, epoch: Epoch },
+    ReportedByOwnAgent { epoch: Epoch },
+    ReportedByAgent { instance: Ordinal, epoch: Epoch },
+    InstanceRemoved { epoch: Epoch },
+    AgentUnreachable { instance: Ordinal, epoch: Epoch },
     InOlderBinlogs,
     CleanShutdown,
 }

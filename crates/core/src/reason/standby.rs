@@ -10,7 +10,7 @@ use crate::record::Ordinal;
 pub enum StandbyReason {
     Seeding {
         instance: Ordinal,
-        job: Option<String>,
+        stage: Option<String>,
     },
     Healthy,
     Connecting,

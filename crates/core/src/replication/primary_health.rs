@@ -3,12 +3,12 @@
 //! primary.
 
 use crate::observed::{
-    Agent, BinlogSummary, Mysqld, Observed, ReceiverState, Seen, Server, Volume,
+    Agent, BinlogSummary, Mysqld, Observed, ReceiverState, ReplicationErrorKind, Seen, Server,
+    Volume,
 };
 use crate::reason::{ContactFailure, FailoverBlocker, PrimaryFailure, ResumeBlocker};
 use crate::record::{Member, Ordinal};
 use crate::replication::no_op_gtids::required_gtids;
-use crate::replication::replica_state::is_handshake_timeout;
 use crate::replication::semisync::{
     attached_ackers, epoch_has_no_acked_commits, fencing_quorum, intact_member_agent,
     replica_ordinals, verify_replica,
@@ -226,8 +226,9 @@ pub(crate) fn has_login_deadlock(observed: &Observed) -> bool {
             .filter(|state| {
                 state.source == Some(server.uuid) && state.receiver == ReceiverState::Connecting
             })
-            .and_then(|state| state.receiver_error.as_deref());
-        silent.is_some_and(|silent| silent >= timeout) && error.is_some_and(is_handshake_timeout)
+            .and_then(|state| state.receiver_error.as_ref());
+        silent.is_some_and(|silent| silent >= timeout)
+            && error.is_some_and(|error| error.kind == ReplicationErrorKind::HandshakeTimeout)
     };
     let attached = replica_ordinals(observed)
         .filter(|ordinal| may_be_attached(*ordinal))

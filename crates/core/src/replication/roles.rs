@@ -13,14 +13,14 @@ use gtid::Uuid;
 
 use crate::action::Action;
 use crate::observed::{ClientAccess, Instance, Observed, ReceiverState, Role, Seen, Server};
-use crate::record::{Ordinal, Transition, TransitionPhase};
+use crate::record::{Ordinal, Transition, TransitionPhase, Version};
 use crate::replication::read_lag::is_excluded_for_lag;
 use crate::requests::manual_fence;
 use crate::waits::may_serve_reads_early;
 
 /// The label changes to make. An empty record changes none, because it may have been lost (R4).
 pub(crate) fn label_changes(observed: &Observed) -> Vec<Action> {
-    if observed.record.version == 0 {
+    if observed.record.version == Version(0) {
         return Vec::new();
     }
     observed

@@ -8,7 +8,7 @@ use gtid::GtidSet;
 use crate::autonomous::StoredTopology;
 use crate::observed::{Agent, Observed, Seen, StoredRecord, SwitchoverRequest, UnusedPvc, Volume};
 use crate::reason::{AdoptionBlocker, RecordSourceGap};
-use crate::record::{DurabilityLevel, Member, Ordinal, Record, VolumeGeneration};
+use crate::record::{DurabilityLevel, Member, Ordinal, Record, Version, VolumeGeneration};
 use crate::requests::switchover_request;
 
 /// Added to the newest version that any agent has seen. A later version may have been recorded and
@@ -27,7 +27,7 @@ pub(crate) struct ReconstructedRecord {
 
 impl ReconstructedRecord {
     /// The newest record version that any agent has seen.
-    pub(crate) fn version(&self) -> u64 {
+    pub(crate) fn version(&self) -> Version {
         self.topology.version
     }
 
@@ -62,7 +62,7 @@ impl ReconstructedRecord {
     /// record allows no failover until it is verified ([`Record::adopted`]), and states the weaker
     /// durability level until every semi-sync replica reports the stronger one (R3).
     pub(crate) fn to_record(&self, observed: &Observed) -> Record {
-        let version = self.topology.version + ADOPTION_VERSION_GAP;
+        let version = Version(self.topology.version.0 + ADOPTION_VERSION_GAP);
         let stale = &observed.record;
         Record {
             version,
@@ -95,8 +95,8 @@ impl ReconstructedRecord {
 }
 
 /// The newest record version that a reachable agent has seen, and that agent's instance.
-pub(crate) fn newest_seen_version(observed: &Observed) -> Option<(Ordinal, u64)> {
-    let mut newest: Option<(Ordinal, u64)> = None;
+pub(crate) fn newest_seen_version(observed: &Observed) -> Option<(Ordinal, Version)> {
+    let mut newest: Option<(Ordinal, Version)> = None;
     for ordinal in observed.instances.keys().copied() {
         let Some(agent) = observed.agent(ordinal) else {
             continue;
@@ -111,12 +111,14 @@ pub(crate) fn newest_seen_version(observed: &Observed) -> Option<(Ordinal, u64)>
 /// Whether an earlier cluster's data exists and this cluster has neither adopted it nor started.
 /// Creating instances could then initialize an empty database beside it, on other generations.
 pub(crate) fn awaits_adoption(observed: &Observed) -> bool {
-    observed.adoption.has_foreign_data && !observed.spec.adopts && observed.record.version == 0
+    observed.adoption.has_foreign_data
+        && !observed.spec.adopts
+        && observed.record.version == Version(0)
 }
 
 /// Whether adoption is requested and the HA record is still empty.
 pub(crate) fn is_adopting_volumes(observed: &Observed) -> bool {
-    observed.spec.adopts && observed.record.version == 0
+    observed.spec.adopts && observed.record.version == Version(0)
 }
 
 /// The generation of an instance's newest volume, which is the one it used last.
@@ -242,7 +244,7 @@ fn check_version_reported(agent: &Agent) -> Result<(), RecordSourceGap> {
     }
     match (&agent.volume, agent.seen_version) {
         (Volume::Locked, _) => Err(RecordSourceGap::VolumeLocked),
-        (_, 0) => Err(RecordSourceGap::NoRecord),
+        (_, Version(0)) => Err(RecordSourceGap::NoRecord),
         (_, _) => Ok(()),
     }
 }
@@ -250,7 +252,7 @@ fn check_version_reported(agent: &Agent) -> Result<(), RecordSourceGap> {
 fn stored_topology(
     observed: &Observed,
     reporter: Ordinal,
-    version: u64,
+    version: Version,
 ) -> Result<(&StoredTopology, DurabilityLevel), AdoptionBlocker> {
     let blocked = |gap| Err(AdoptionBlocker::Instance(reporter, gap));
     match observed.agent(reporter).map(|agent| &agent.stored_record) {

@@ -21,7 +21,7 @@ use crate::replication::primary_health::{
     check_restart_in_place, classify_primary, detect_failure, unreplicated_commits_reason,
     unverified_adoption_reason,
 };
-use crate::replication::replica_state::{ReplicaState, pod_problem};
+use crate::replication::replica_state::ReplicaState;
 use crate::replication::semisync::{
     Fenced, FencingShortfall, attached_ackers, electable_non_members, replica_ordinals,
 };
@@ -186,9 +186,9 @@ fn judge_bootstrap(observed: &Observed) -> Option<Diagnosis> {
     let diagnosis = match &observed.record.bootstrap {
         Some(Bootstrap { instance, .. }) => {
             let (instance, agent) = (*instance, observed.agent(*instance));
-            let job = agent.and_then(|agent| agent.job.clone());
+            let stage = agent.and_then(|agent| Some(agent.job.as_ref()?.stage()?.to_owned()));
             let summary = if observed.record.standby {
-                Reason::from(StandbyReason::Seeding { instance, job })
+                Reason::from(StandbyReason::Seeding { instance, stage })
             } else {
                 LifecycleReason::Initializing(instance).into()
             };
@@ -224,7 +224,7 @@ fn pod_problems(observed: &Observed) -> Vec<InstanceReason> {
         .instances
         .iter()
         .filter_map(|(ordinal, instance)| {
-            let state = ReplicaState::PodTrouble(pod_problem(instance.pod.present()?)?);
+            let state = ReplicaState::PodTrouble(instance.pod.present()?.failure()?);
             Some(InstanceReason::State(*ordinal, state))
         })
         .collect()

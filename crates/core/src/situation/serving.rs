@@ -8,7 +8,7 @@ use crate::observed::{ClientAccess, Observed, ReadPolicy, ReplicaShortagePolicy,
 use crate::reason::{
     OpeningReason, PrimaryReason, Reason, ServingReason, StandbyReason, StorageReason,
 };
-use crate::record::Ordinal;
+use crate::record::{Epoch, Ordinal};
 use crate::replication::classified::Classified;
 use crate::replication::semisync::{
     active_ackers, attached_ackers, desired_acks, is_fully_replicated, may_have_enough_ackers,
@@ -175,7 +175,7 @@ pub(super) fn judge_running_primary(observed: &Classified<'_>) -> Diagnosis {
     let acknowledging = active_ackers(observed).len();
     if k == 0
         && observed.spec.when_short == ReplicaShortagePolicy::Continue
-        && observed.record.epoch > 1
+        && observed.record.epoch > Epoch(1)
     {
         let desired = desired_acks(observed.spec.replicas);
         if desired > 0 {

@@ -3,7 +3,7 @@
 use super::{Diagnosis, Situation};
 use crate::observed::{Observed, OperatingMode, StoredRecord, Volume};
 use crate::reason::{AdoptionReason, Reason};
-use crate::record::Ordinal;
+use crate::record::{Ordinal, Version};
 use crate::requests::adoption::{
     awaits_adoption, is_adopting_volumes, newest_seen_version, newest_volume_generation,
     pvc_newer_than_record, reconstruct_record,
@@ -17,7 +17,7 @@ pub(super) fn judge_stale_record(observed: &Observed) -> Option<Diagnosis> {
         return Some(Diagnosis::new(Situation::StatusBehind, reason));
     }
     let version = observed.record.version;
-    if version == 0
+    if version == Version(0)
         && let Some(ordinal) = instance_with_foreign_data(observed)
     {
         let reason = if observed.spec.adopts {
@@ -100,7 +100,8 @@ fn instance_with_foreign_data(observed: &Observed) -> Option<Ordinal> {
     all.find(|ordinal| {
         observed.agent(*ordinal).is_some_and(|agent| {
             matches!(agent.volume, Volume::Data(_))
-                && (agent.seen_version == 0 || agent.stored_record == StoredRecord::OtherCluster)
+                && (agent.seen_version == Version(0)
+                    || agent.stored_record == StoredRecord::OtherCluster)
         })
     })
 }

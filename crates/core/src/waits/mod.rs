@@ -6,12 +6,12 @@ mod deadline;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::observed::{
-    Agent, ClientAccess, Observed, ReadPolicy, ReplicaShortagePolicy, Server, WaitDurations,
+    Agent, ClientAccess, Observed, ReadPolicy, ReplicaShortagePolicy, ReplicationErrorKind, Server,
+    WaitDurations,
 };
-use crate::record::Ordinal;
+use crate::record::{Epoch, Ordinal};
 use crate::replication::classified::Classified;
 use crate::replication::primary_health::{PrimaryState, classify_primary};
-use crate::replication::replica_state::is_disk_full_error;
 use crate::replication::routing::{is_misrouted, routes_writes_to};
 use crate::replication::semisync::{active_ackers, has_received_all, required_acks};
 use crate::replication::switchover::freeze::{is_primary_frozen, primary_with_failed_freeze};
@@ -251,7 +251,7 @@ pub fn should_fall_back_to_async(observed: &Observed) -> bool {
     let record = &observed.record;
     let writes_blocked = |server: &Server| server.access != ClientAccess::Writes || server.stalled;
     observed.spec.when_short == ReplicaShortagePolicy::Continue
-        && (record.k > 0 || record.epoch > 1)
+        && (record.k > 0 || record.epoch > Epoch(1))
         && observed.primary_server().is_some_and(writes_blocked)
         && lacks_ackers_for(observed, CONTINUE_AFTER_MILLISECONDS)
 }
@@ -260,7 +260,7 @@ pub fn should_fall_back_to_async(observed: &Observed) -> bool {
 pub fn may_serve_reads_early(observed: &Observed) -> bool {
     let record = &observed.record;
     observed.spec.reads == ReadPolicy::Available
-        && (record.k > 0 || record.epoch > 1)
+        && (record.k > 0 || record.epoch > Epoch(1))
         && observed.waits.unwritable_milliseconds >= READS_AFTER_MILLISECONDS
         && timed_conditions(observed).unwritable
 }
@@ -290,9 +290,10 @@ pub(crate) fn is_draining(observed: &Observed, ordinal: Ordinal) -> bool {
 }
 
 fn applier_hit_disk_full(observed: &Observed, ordinal: Ordinal) -> bool {
-    let server = observed.server(ordinal);
-    let error = server.and_then(|server| server.replication.as_ref()?.applier_error.as_ref());
-    error.is_some_and(|error| is_disk_full_error(error))
+    observed
+        .server(ordinal)
+        .and_then(Server::applier_error)
+        .is_some_and(|error| error.kind == ReplicationErrorKind::DiskFull)
 }
 
 /// Whether to restart an applier that stopped with a disk-full error.

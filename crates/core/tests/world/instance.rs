@@ -1,11 +1,11 @@
 //! The behavior of agents and MySQL servers in the cluster model.
 
 use gtid::{Gtid, GtidSet, Uuid};
-use katazuke_core::AgentCommand;
 use katazuke_core::observed::{
     Agent, BinlogCoordinates, BinlogSummary, ClientAccess, DataDirState, Mysqld, ReceiverState,
     RelayLogDurability, Replication, Server, Volume,
 };
+use katazuke_core::{AgentCommand, Version};
 
 pub(super) fn next_gtid(server: &Server) -> Gtid {
     #[expect(clippy::cast_possible_truncation, reason = "tests write few GTIDs")]
@@ -132,7 +132,7 @@ pub(super) fn set_data_dir(agent: &mut Agent, uuid: Uuid, binlog: GtidSet) {
 pub(super) fn run_agent_command(
     agent: &mut Agent,
     command: AgentCommand,
-    version: u64,
+    version: Version,
     new_uuid: Uuid,
     donor: Option<GtidSet>,
 ) {
@@ -148,7 +148,7 @@ pub(super) fn run_agent_command(
             agent.self_fenced = Some(version);
             return crash_mysqld(agent);
         }
-        AgentCommand::Trim { epoch: _, kept } => {
+        AgentCommand::TruncateBinlog { epoch: _, kept } => {
             let Volume::Data(trimmed) = &agent.volume else {
                 panic!("cannot truncate the binlog without data")
             };
@@ -160,7 +160,7 @@ pub(super) fn run_agent_command(
             agent.volume = Volume::Empty;
             return;
         }
-        AgentCommand::Follow { .. }
+        AgentCommand::StartReplication { .. }
         | AgentCommand::Admit { .. }
         | AgentCommand::Fence
         | AgentCommand::CatchUp
@@ -174,7 +174,7 @@ pub(super) fn run_agent_command(
         | AgentCommand::DiscardRelayLogs { .. }
         | AgentCommand::CommitEmpty { .. }
         | AgentCommand::EnsureApp
-        | AgentCommand::PutBack { .. }
+        | AgentCommand::RevertSettings { .. }
         | AgentCommand::DropArchive { .. }
         | AgentCommand::Enforce => {}
     }
@@ -187,7 +187,7 @@ pub(super) fn run_agent_command(
 
 fn run_server_command(server: &mut Server, command: AgentCommand) {
     match command {
-        AgentCommand::Follow {
+        AgentCommand::StartReplication {
             source_uuid,
             within,
             ..
@@ -250,8 +250,8 @@ fn run_server_command(server: &mut Server, command: AgentCommand) {
         | AgentCommand::RenewUuid
         | AgentCommand::FenceSelf
         | AgentCommand::Stop
-        | AgentCommand::Trim { .. }
-        | AgentCommand::PutBack { .. }
+        | AgentCommand::TruncateBinlog { .. }
+        | AgentCommand::RevertSettings { .. }
         | AgentCommand::DropArchive { .. }
         | AgentCommand::Enforce
         | AgentCommand::Discard { .. } => {}

@@ -38,7 +38,7 @@ fn uuid_number(number: u32) -> Uuid {
 
 impl ClusterModel {
     pub(crate) fn new(replicas: u32) -> ClusterModel {
-        let mut observed = notation::parse_snapshot(&format!("spec: replicas={replicas}")).unwrap();
+        let mut observed = scenario::parse_snapshot(&format!("spec: replicas={replicas}")).unwrap();
         for ordinal in (0..replicas).map(Ordinal) {
             let pvc = Pvc {
                 uid: format!("claim-{ordinal}"),
@@ -302,7 +302,7 @@ impl ClusterModel {
     fn execute(&mut self, action: Action) {
         match action {
             Action::WriteRecord(record) => {
-                assert_eq!(record.version, self.observed.record.version + 1);
+                assert_eq!(record.version, self.observed.record.version.next());
                 self.observed.record = *record;
                 for instance in self.observed.instances.values_mut() {
                     instance.rejection = None;
@@ -361,7 +361,7 @@ impl ClusterModel {
             problem: None,
             problem_reason: None,
         });
-        let template = notation::parse_snapshot("shop-0: empty").unwrap();
+        let template = scenario::parse_snapshot("shop-0: empty").unwrap();
         let Some(Seen::Present(mut agent)) =
             template.instances.into_values().next().map(|i| i.agent)
         else {
@@ -392,11 +392,11 @@ impl ClusterModel {
         agent.seen_version = version;
         if rejects {
             self.freezes_rejected += 1;
-            self.instance(to).rejection = Some(RejectedCommand {
-                command: command.name().to_owned(),
+            self.instance(to).rejection = Some(RejectedCommand::parse(
+                command.name(),
                 version,
-                message: "after 5 s: session 7".to_owned(),
-            });
+                "after 5 s: session 7",
+            ));
             return;
         }
         run_agent_command(agent, command, version, new_uuid, donor);

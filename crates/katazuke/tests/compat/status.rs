@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use gameday::scheduler::{self, ObservedGameDay};
-use katazuke_core::{Action, Observed, Plan, Record, conditions, judge, notation, plan};
+use katazuke_core::{Action, Observed, Plan, Record, conditions, judge, plan};
 use serde_json::json;
 use strum::VariantArray;
 
@@ -11,7 +11,7 @@ use strum::VariantArray;
 fn observations() -> Vec<Observed> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let read = |path: &Path| std::fs::read_to_string(path).unwrap();
-    let parse = |text: &str| notation::parse_snapshot(text).expect(text);
+    let parse = |text: &str| scenario::parse_snapshot(text).expect(text);
     let topics = root.join("../core/tests/scenarios").read_dir().unwrap();
     let files = topics.flat_map(|topic| topic.unwrap().path().read_dir().unwrap());
     let scenarios = files.map(|file| {

@@ -1,8 +1,8 @@
 //! Agent commands in the model checker. The rules match `crate::agent`, without timing.
 
 use gtid::GtidSet;
-use katazuke_core::AgentCommand;
 use katazuke_core::observed::{ClientAccess, ReceiverState};
+use katazuke_core::{AgentCommand, Version};
 
 use super::invariants::Violation;
 use super::state::{
@@ -72,8 +72,8 @@ impl ModelState {
             | AgentCommand::RenewUuid
             | AgentCommand::DropArchive { .. }
             | AgentCommand::CommitEmpty { .. }
-            | AgentCommand::Trim { .. } => Ok(false),
-            AgentCommand::Follow { .. }
+            | AgentCommand::TruncateBinlog { .. } => Ok(false),
+            AgentCommand::StartReplication { .. }
             | AgentCommand::Admit { .. }
             | AgentCommand::CatchUp
             | AgentCommand::Promote { .. }
@@ -81,7 +81,7 @@ impl ModelState {
             | AgentCommand::Open { .. }
             | AgentCommand::ServeReads
             | AgentCommand::OpenReads
-            | AgentCommand::PutBack { .. }
+            | AgentCommand::RevertSettings { .. }
             | AgentCommand::Enforce
             | AgentCommand::CloseReads
             | AgentCommand::Freeze { .. }
@@ -103,7 +103,7 @@ impl ModelState {
         basis: DelayedAction,
     ) -> Result<bool, Violation> {
         match directive {
-            AgentCommand::Follow {
+            AgentCommand::StartReplication {
                 source_uuid,
                 within,
                 ..
@@ -131,9 +131,9 @@ impl ModelState {
                 body.access = ClientAccess::Closed;
                 true
             })),
-            AgentCommand::EnsureApp | AgentCommand::Enforce | AgentCommand::PutBack { .. } => {
-                Ok(true)
-            }
+            AgentCommand::EnsureApp
+            | AgentCommand::Enforce
+            | AgentCommand::RevertSettings { .. } => Ok(true),
             // Reads before the opening are strict here.
             AgentCommand::OpenReads
             | AgentCommand::RenewUuid
@@ -146,7 +146,7 @@ impl ModelState {
             | AgentCommand::Fence
             | AgentCommand::FenceSelf
             | AgentCommand::Stop
-            | AgentCommand::Trim { .. }
+            | AgentCommand::TruncateBinlog { .. }
             | AgentCommand::Discard { .. } => Ok(false),
         }
     }
@@ -165,7 +165,7 @@ impl ModelState {
         self.body(at).is_some_and(change)
     }
 
-    fn is_self_fenced(&self, at: usize, version: u64) -> bool {
+    fn is_self_fenced(&self, at: usize, version: Version) -> bool {
         self.nodes[at]
             .self_fenced
             .is_some_and(|fenced| fenced >= version)
@@ -320,7 +320,7 @@ impl ModelState {
     }
 
     /// super_read_only does not return while commits wait (fact 23).
-    fn freeze(&mut self, at: usize, version: u64) -> bool {
+    fn freeze(&mut self, at: usize, version: Version) -> bool {
         let frozen = self.update_server(at, |body| {
             let may = body.waiting == 0;
             if may && body.access == ClientAccess::Writes {

@@ -115,7 +115,7 @@ impl ModelState {
 
     /// A record is about to be written over the present one.
     pub(super) fn check_record(&self, now: &Record, next: &Record) -> Result<(), Violation> {
-        if next.version != now.version + 1
+        if next.version != now.version.next()
             || next.epoch < now.epoch
             || !next.watermark.contains(&now.watermark)
         {

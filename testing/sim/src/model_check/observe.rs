@@ -7,7 +7,7 @@ use katazuke_core::observed::{
     RejectedCommand, RelayLogDurability, ReplicaShortagePolicy, Replication, ScaleDownPolicy, Seen,
     Server, Spec, StoredRecord, SwitchoverRequest, Volume, WaitDurations,
 };
-use katazuke_core::record::DurabilityLevel;
+use katazuke_core::record::{DurabilityLevel, Epoch, Version};
 use katazuke_core::storage::disk_space::DiskSpace;
 use katazuke_core::storage::replacement::Replacement;
 
@@ -89,11 +89,8 @@ impl ModelState {
                 deleting: false,
             }),
             agent,
-            rejection: (node.refused > 0).then(|| RejectedCommand {
-                command: "Freeze".to_owned(),
-                version: node.refused,
-                message: "commits are waiting".to_owned(),
-            }),
+            rejection: (node.refused > Version(0))
+                .then(|| RejectedCommand::parse("Freeze", node.refused, "commits are waiting")),
         }
     }
 
@@ -107,7 +104,10 @@ impl ModelState {
             incarnation: incarnation_id(node.life),
             seen_version: node.seen,
             self_fenced: node.self_fenced,
-            not_strict: (0..8).filter(|e| node.not_strict & (1 << e) != 0).collect(),
+            not_strict: (0..8)
+                .filter(|e| node.not_strict & (1 << e) != 0)
+                .map(Epoch)
+                .collect(),
             volume: match said {
                 None => Volume::Empty,
                 Some(body) => Volume::Data(self.on_disk(index, body)),

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use gtid::{GtidSet, Interval, Uuid};
 use katazuke_core::Action;
 use katazuke_core::observed::{ClientAccess, ReceiverState};
-use katazuke_core::record::{DurabilityLevel, Member, Ordinal, Record};
+use katazuke_core::record::{DurabilityLevel, Epoch, Member, Ordinal, Record, Version};
 
 pub(super) const NODE_COUNT: usize = 3;
 
@@ -43,7 +43,7 @@ pub(super) struct ServerState {
     /// Received up to here.
     pub(super) position: u8,
     /// Highest version obeyed.
-    pub(super) obeyed: u64,
+    pub(super) obeyed: Version,
     /// Whose replication accounts are open.
     pub(super) peers: u8,
 }
@@ -57,17 +57,17 @@ pub(super) struct Node {
     /// `None`: the volume is empty.
     pub(super) data: Option<ServerState>,
     /// Persisted: the highest version seen.
-    pub(super) seen: u64,
+    pub(super) seen: Version,
     /// Persisted: whose accounts a boot opens.
     pub(super) noted_peers: u8,
     /// Persisted: the version.
-    pub(super) self_fenced: Option<u64>,
+    pub(super) self_fenced: Option<Version>,
     /// Persisted: epochs in which it may have answered OK without ACKs.
     pub(super) not_strict: u8,
     /// What its agent says, where that is older than what is.
     pub(super) said: Option<Box<ServerState>>,
     /// Version at which it refused to freeze.
-    pub(super) refused: u64,
+    pub(super) refused: Version,
     /// ACKs on their way to (instance, run of its mysqld), and for what.
     pub(super) acking: Option<(usize, u8, TransactionBits)>,
 }
@@ -76,7 +76,7 @@ pub(super) struct Node {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct DelayedAction {
     pub(super) action: u16,
-    pub(super) version: u64,
+    pub(super) version: Version,
     pub(super) peers: u8,
 }
 
@@ -200,7 +200,7 @@ impl ServerState {
             acks_on: true,
             active: true,
             position: 1,
-            obeyed: 1,
+            obeyed: Version(1),
             peers,
         }
     }
@@ -210,8 +210,8 @@ impl ModelState {
     /// Healthy: the first instance is the primary, the others are its ackers.
     pub(super) fn healthy(tables: &mut InternTables, budget: SearchBudget) -> ModelState {
         let record = Record {
-            version: 1,
-            epoch: 1,
+            version: Version(1),
+            epoch: Epoch(1),
             primary: Some(member(0)),
             k: 1,
             acknowledge: DurabilityLevel::Received,
@@ -236,12 +236,12 @@ impl ModelState {
                 up: true,
                 life: 1,
                 data: Some(if index == 0 { primary } else { replica }),
-                seen: 1,
+                seen: Version(1),
                 noted_peers: peers,
                 self_fenced: None,
                 not_strict: 0,
                 said: None,
-                refused: 0,
+                refused: Version(0),
                 acking: None,
             }
         };

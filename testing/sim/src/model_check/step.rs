@@ -271,7 +271,7 @@ impl ModelState {
             Action::WriteRecord(record) => {
                 let now = tables.records[usize::from(self.record)].clone();
                 // R1; and what is beyond the bound is not followed.
-                if now.version != basis.version || record.version > self.left.versions {
+                if now.version != basis.version || record.version.0 > self.left.versions {
                     return Ok(());
                 }
                 self.check_record(&now, record)?;

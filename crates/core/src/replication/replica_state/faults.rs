@@ -1,15 +1,17 @@
 //! Detects faulty members. They still count until they are removed from K (R5).
 
 use super::ReplicaState;
-use super::errors::relay_log_error;
-use crate::observed::Server;
+use crate::observed::{ReplicationErrorKind, Server};
 use crate::reason::CandidateDefect;
 
 /// Detects a server that has less data than its GTIDs indicate.
 pub(super) fn classify_missing_data(server: &Server) -> Option<ReplicaState> {
     let filtered = server.filtered.clone().map(ReplicaState::LacksRows);
-    let damage = || relay_log_error(server).map(ReplicaState::RelayLogsDamaged);
-    filtered.or_else(damage)
+    let damage = server
+        .applier_error()
+        .filter(|error| error.kind == ReplicationErrorKind::RelayLogUnreadable)
+        .map(|error| ReplicaState::RelayLogsDamaged(error.text.clone()));
+    filtered.or(damage)
 }
 
 impl ReplicaState {

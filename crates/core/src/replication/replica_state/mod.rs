@@ -3,7 +3,6 @@
 //! (re-3) or an administrator approves (re-4).
 
 mod comparison;
-mod errors;
 mod faults;
 mod proof;
 mod rollback;
@@ -13,12 +12,12 @@ use gtid::GtidSet;
 
 use crate::observed::{
     Agent, ClientAccess, DataDirState, Instance, Mysqld, Observed, ReceiverState, Replication,
-    RollbackMarker, RollbackMethod, Seen, Server, Volume,
+    ReplicationError, ReplicationErrorKind, RollbackMarker, RollbackMethod, Seen, Server, Volume,
 };
 use crate::reason::{
     ContactFailure, FailedStarts, PodFailure, RollbackBlocker, TransientState, TruncationBlocker,
 };
-use crate::record::{FormerPrimary, Member, Ordinal};
+use crate::record::{Epoch, FormerPrimary, Member, Ordinal};
 use crate::replication::binlog_truncation::check_truncatable;
 use crate::replication::no_op_gtids::allowed_gtids;
 use crate::replication::primary_health::has_login_deadlock;
@@ -29,9 +28,6 @@ use crate::storage::disk_space::DiskSpace;
 use crate::waits::{is_draining, should_retry_applier};
 
 use comparison::{comparison_wait, is_primary_report_stale};
-pub(crate) use errors::pod_problem;
-use errors::purged_binlogs_error;
-pub use errors::{is_disk_full_error, is_handshake_timeout, is_relay_log_error};
 use faults::classify_missing_data;
 use proof::prove_unacknowledged;
 pub use rollback::RollbackJustification;
@@ -57,7 +53,7 @@ pub enum ReplicaState {
     /// The agent is unreachable, or mysqld does not respond to it.
     Unreachable(ContactFailure),
     /// The receiver is running, but the applier stopped with this error.
-    ApplierStopped(String),
+    ApplierStopped(ReplicationError),
     /// The relay logs are unreadable and must be fetched again.
     RelayLogsDamaged(String),
     /// This replication filter skipped rows, so a re-clone is needed.
@@ -91,7 +87,7 @@ pub enum ReplicaState {
     /// Errant transactions must be saved and truncated from the binlog.
     NeedsTruncation {
         /// The epoch of the `deposed` entry or approval.
-        epoch: u64,
+        epoch: Epoch,
         /// The GTIDs to retain.
         kept: GtidSet,
         /// The GTIDs to roll back; empty if already truncated.
@@ -101,7 +97,7 @@ pub enum ReplicaState {
     /// Errant transactions must be saved, and the instance re-cloned.
     NeedsReclone {
         /// The epoch of the `deposed` entry or approval.
-        epoch: u64,
+        epoch: Epoch,
         /// The GTIDs that are not errant.
         kept: GtidSet,
         /// The GTIDs to roll back.
@@ -157,7 +153,7 @@ pub fn classify_replica(observed: &Observed, ordinal: Ordinal) -> ReplicaState {
 fn classify_without_agent(instance: &Instance, cause: ContactFailure) -> ReplicaState {
     match &instance.pod {
         Seen::Absent => ReplicaState::NoPod,
-        Seen::Present(pod) => match pod_problem(pod) {
+        Seen::Present(pod) => match pod.failure() {
             Some(problem) => ReplicaState::PodTrouble(problem),
             None => ReplicaState::Unreachable(cause),
         },
@@ -170,7 +166,7 @@ fn classify_without_agent(instance: &Instance, cause: ContactFailure) -> Replica
 fn classify_with_agent(observed: &Observed, ordinal: Ordinal, agent: &Agent) -> ReplicaState {
     // After an aborted failover, a member must reattach while it is still applying.
     if let (Some(job), None) = (&agent.job, agent.apply_progress()) {
-        return ReplicaState::Busy(TransientState::Job(job.clone()));
+        return ReplicaState::Busy(TransientState::Job(job.description.clone()));
     }
     match (&agent.mysqld, &agent.volume) {
         (Mysqld::Starting, _) => ReplicaState::Busy(TransientState::Starting),
@@ -357,9 +353,12 @@ fn classify_detached(
         if let Some(faulty) = classify_missing_data(server) {
             return faulty;
         }
-        return match purged_binlogs_error(server) {
-            Some(error) => ReplicaState::BeyondBinlogs(error),
-            None => ReplicaState::NeedsAttach,
+        let replication = server.replication.as_ref();
+        return match replication.and_then(|state| state.receiver_error.as_ref()) {
+            Some(error) if error.kind == ReplicationErrorKind::BinlogsPurged => {
+                ReplicaState::BeyondBinlogs(error.text.clone())
+            }
+            Some(_) | None => ReplicaState::NeedsAttach,
         };
     }
     let receives = server.replication.as_ref().is_some_and(|replication| {
@@ -444,7 +443,7 @@ fn classify_replicating(
     }
     if replication.receiver == ReceiverState::Connecting {
         return ReplicaState::Busy(TransientState::Connecting {
-            error: replication.receiver_error.clone(),
+            error: replication.receiver_error.clone().map(|error| error.text),
             logins_blocked: has_login_deadlock(observed),
         });
     }

@@ -5,7 +5,7 @@ use gtid::{GtidSet, Uuid};
 
 use crate::observed::{Agent, DataDirState, Observed};
 use crate::reason::RollbackBlocker;
-use crate::record::{FormerPrimary, Ordinal};
+use crate::record::{Epoch, FormerPrimary, Ordinal};
 use crate::replication::standby;
 
 /// Proves every errant GTID unacknowledged and returns the latest epoch involved. This also covers
@@ -15,8 +15,8 @@ pub(super) fn prove_unacknowledged(
     errant: &GtidSet,
     agent: &Agent,
     data: Option<&DataDirState>,
-) -> Result<u64, RollbackBlocker> {
-    let mut epoch = 0;
+) -> Result<Epoch, RollbackBlocker> {
+    let mut epoch = Epoch(0);
     for uuid in errant.uuids() {
         // A standby confirms no commit to a client.
         if standby::is_from_source(observed, uuid)

@@ -3,7 +3,7 @@
 use gtid::GtidSet;
 
 use super::ReplicaState;
-use crate::observed::Observed;
+use crate::observed::{Observed, RejectedKind};
 use crate::reason::{RollbackBlocker, TruncationBlocker};
 use crate::record::Ordinal;
 use crate::requests::approval::discard_value;
@@ -39,5 +39,6 @@ pub(super) fn truncation_rejection(
     ordinal: Ordinal,
 ) -> Option<TruncationBlocker> {
     let rejection = observed.instances.get(&ordinal)?.rejection.as_ref()?;
-    (rejection.command == "Trim").then(|| TruncationBlocker::AgentError(rejection.message.clone()))
+    (rejection.kind == RejectedKind::TruncateBinlog)
+        .then(|| TruncationBlocker::AgentError(rejection.message.clone()))
 }

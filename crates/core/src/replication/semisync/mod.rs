@@ -9,7 +9,7 @@ use crate::observed::{
     ReplicaShortagePolicy, Seen, Server, Volume,
 };
 use crate::reason::{FencingGap, PromotionBlocker, RemovalWait, VerificationGap};
-use crate::record::{DurabilityLevel, Member, Ordinal, Record};
+use crate::record::{DurabilityLevel, Epoch, Member, Ordinal, Record, Version};
 use crate::replication::no_op_gtids::required_gtids;
 use crate::requests::manual_fence;
 
@@ -37,7 +37,7 @@ pub fn min_ackers_to_raise_acks(observed: &Observed) -> usize {
     let k = desired_acks(replicas);
     // This state results from `Continue`, or from scaling up a single instance.
     let may_be_lost = observed.spec.when_short == ReplicaShortagePolicy::Continue;
-    let was_lost = may_be_lost && record.k == 0 && record.epoch > 1;
+    let was_lost = may_be_lost && record.k == 0 && record.epoch > Epoch(1);
     let desired = if k <= 1 || was_lost {
         k
     } else {
@@ -160,7 +160,7 @@ pub struct FencingShortfall {
 
 impl Fenced {
     /// Returns the proof if enough members report being fenced at version `since` or later.
-    pub fn proven_by(observed: &Observed, since: u64) -> Result<Fenced, FencingShortfall> {
+    pub fn proven_by(observed: &Observed, since: Version) -> Result<Fenced, FencingShortfall> {
         let mut members = Vec::new();
         let mut missing = Vec::new();
         for member in &observed.record.ackers {
@@ -198,7 +198,7 @@ impl Fenced {
 pub fn fenced_member(
     observed: &Observed,
     member: &Member,
-    since: u64,
+    since: Version,
 ) -> Result<FencedMember, FencingGap> {
     let agent = intact_member_agent(observed, member)?;
     if agent.seen_version < since {
@@ -223,7 +223,7 @@ pub fn fenced_member(
 fn check_running_server_fenced(
     server: &Server,
     member: &Member,
-    since: u64,
+    since: Version,
 ) -> Result<FencedMember, FencingGap> {
     if server.uuid != member.uuid {
         return Err(FencingGap::UuidChanged {
@@ -362,7 +362,7 @@ impl FencedAtSource {
     pub fn proven_by(
         observed: &Observed,
         member: &Member,
-        since: u64,
+        since: Version,
     ) -> Result<FencedAtSource, RemovalWait> {
         let Some(server) = observed.primary_server() else {
             return Err(RemovalWait::PrimaryUnreachable);
@@ -438,7 +438,7 @@ pub(crate) fn has_seen_record(observed: &Observed, ordinal: Ordinal, agent: &Age
         .primary_server()
         .and_then(|server| server.unlocked_accounts.as_ref())
         .is_some_and(|unlocked| unlocked.contains(&ordinal));
-    let adopted_at = observed.record.adopted.unwrap_or(0);
+    let adopted_at = observed.record.adopted.unwrap_or(Version(0));
     (is_unlocked && agent.seen_version >= adopted_at)
         || agent.seen_version >= observed.record.version
 }
@@ -477,6 +477,9 @@ mod tests {
                 ..Record::default()
             })
         };
-        assert_eq!((quorum(None), quorum(Some(1_009))), (Some(0), None));
+        assert_eq!(
+            (quorum(None), quorum(Some(Version(1_009)))),
+            (Some(0), None)
+        );
     }
 }

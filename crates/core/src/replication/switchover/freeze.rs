@@ -1,6 +1,6 @@
 //! Tracks and limits the time that a primary is frozen (read-only) for a switchover.
 
-use crate::observed::{ClientAccess, Observed, Server};
+use crate::observed::{ClientAccess, Observed, RejectedKind, Server};
 use crate::reason::{SwitchoverReason, SwitchoverWait};
 use crate::record::{Ordinal, Transition, TransitionPhase};
 use crate::replication::primary_health::check_failover_possible;
@@ -25,7 +25,7 @@ pub(crate) fn is_freeze_rejected(
         .get(&primary)
         .and_then(|instance| instance.rejection.as_ref());
     rejection.is_some_and(|rejection| {
-        rejection.command == "Freeze" && rejection.version >= transition.since
+        rejection.kind == RejectedKind::Freeze && rejection.version >= transition.since
     })
 }
 

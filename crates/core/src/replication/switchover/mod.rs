@@ -64,7 +64,7 @@ pub fn switchover_cause(id: &str) -> String {
 impl PendingSwitchover {
     fn automatic(observed: &Observed, prefix: &str) -> Self {
         Self {
-            id: format!("{prefix}-{}", observed.record.version + 1),
+            id: format!("{prefix}-{}", observed.record.version.next()),
             to: None,
         }
     }

@@ -4,7 +4,7 @@
 use super::{Approval, ApprovedAction, mark_handled, pending_approvals};
 use crate::observed::{Observed, OperatingMode};
 use crate::reason::ApprovalBlocker;
-use crate::record::Record;
+use crate::record::{Record, Version};
 use crate::requests::adoption::{
     ReconstructedRecord, is_adopting_volumes, newest_seen_version, reconstruct_record,
 };
@@ -74,7 +74,7 @@ fn validate_approval(
     else {
         return Err(ApprovalBlocker::WrongKind);
     };
-    let newest = newest_seen_version(observed).map_or(0, |(_, version)| version);
+    let newest = newest_seen_version(observed).map_or(Version(0), |(_, version)| version);
     if newest <= observed.record.version {
         return Err(ApprovalBlocker::StatusCurrent);
     }

@@ -6,7 +6,7 @@ use gtid::GtidSet;
 use super::{Approval, ApprovedAction, mark_handled, pending_approvals};
 use crate::observed::{Agent, Mysqld, Observed, Volume};
 use crate::reason::TargetBlocker;
-use crate::record::{Ordinal, Record};
+use crate::record::{Epoch, Ordinal, Record};
 use crate::replication::no_op_gtids::allowed_gtids;
 use crate::replication::semisync::attached_ackers;
 use crate::requests::manual_fence;
@@ -15,12 +15,12 @@ use crate::storage::terminating_pvc;
 /// Proof that an administrator approved discarding a server's errant transactions (re-4).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DiscardApproval {
-    epoch: u64,
+    epoch: Epoch,
 }
 
 impl DiscardApproval {
     /// The epoch of the rollback, which names the directory of the saved transactions.
-    pub fn epoch(&self) -> u64 {
+    pub fn epoch(&self) -> Epoch {
         self.epoch
     }
 }

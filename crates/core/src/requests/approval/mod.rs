@@ -16,7 +16,7 @@ use gtid::{GtidSet, Uuid};
 
 use crate::observed::Observed;
 use crate::reason::{AnnotationProblem, ApprovalBlocker};
-use crate::record::{Ordinal, Record};
+use crate::record::{Epoch, Ordinal, Record, Version};
 use crate::situation::Situation;
 
 pub use adopt::AdoptionApproval;
@@ -85,7 +85,7 @@ pub enum ApprovedAction {
     /// Promote an instance that has exactly the given GTIDs.
     Promote {
         /// The epoch that the promotion ends.
-        epoch: u64,
+        epoch: Epoch,
         /// The instance to promote.
         instance: Ordinal,
         /// The instance's entire GTID set.
@@ -110,7 +110,7 @@ pub enum ApprovedAction {
     /// Reconstruct the HA record.
     Adopt {
         /// The newest version that any agent has seen.
-        version: u64,
+        version: Version,
         /// The primary in that version.
         primary: Ordinal,
         /// The primary's server UUID, which must be unchanged.

@@ -4,7 +4,7 @@ use gtid::GtidSet;
 
 use super::{Approval, ApprovalKind, ApprovedAction};
 use crate::reason::ApprovalSyntaxError;
-use crate::record::Ordinal;
+use crate::record::{Epoch, Ordinal, Version};
 
 /// Parses one approval annotation of the named cluster.
 pub fn parse(cluster: &str, kind: ApprovalKind, text: &str) -> Approval {
@@ -56,7 +56,7 @@ fn parse_action(
         })?;
     match kind {
         ApprovalKind::AcceptLoss | ApprovalKind::Choose => Ok(ApprovedAction::Promote {
-            epoch: number("epoch")?,
+            epoch: Epoch(number("epoch")?),
             instance,
             gtids: parse_gtids(field("gtids")?)?,
         }),
@@ -70,7 +70,7 @@ fn parse_action(
             pvc_uid: field("volume")?.to_owned(),
         }),
         ApprovalKind::Adopt => Ok(ApprovedAction::Adopt {
-            version: number("version")?,
+            version: Version(number("version")?),
             primary: instance,
             uuid: server()?,
         }),

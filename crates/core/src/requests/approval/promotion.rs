@@ -7,7 +7,7 @@ use super::suggest::better_candidate;
 use super::{Approval, ApprovalKind, ApprovedAction, mark_handled, pending_approvals};
 use crate::observed::{Agent, Mysqld, Observed};
 use crate::reason::{ApprovalBlocker, TargetBlocker};
-use crate::record::{Member, Ordinal, Record};
+use crate::record::{Member, Ordinal, Record, Version};
 use crate::replication::semisync::{FencedMember, fenced_member, replica_ordinals};
 use crate::requests::manual_fence;
 use crate::situation::Situation;
@@ -38,7 +38,11 @@ impl PromotionApproval {
     }
 
     /// The server, once it is fenced and has exactly the approved GTID set.
-    pub(crate) fn fenced_candidate(&self, observed: &Observed, since: u64) -> Option<FencedMember> {
+    pub(crate) fn fenced_candidate(
+        &self,
+        observed: &Observed,
+        since: Version,
+    ) -> Option<FencedMember> {
         fenced_member(observed, &self.member, since)
             .ok()
             .filter(|fenced| fenced.received == self.gtids)

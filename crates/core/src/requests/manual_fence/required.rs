@@ -3,7 +3,7 @@
 //! because an administrator may be working on its files.
 
 use crate::observed::{Observed, Seen};
-use crate::record::Ordinal;
+use crate::record::{Epoch, Ordinal};
 use crate::replication::membership::{REMOVAL_TIMEOUT_MILLISECONDS, is_acker_or_rejoining};
 use crate::replication::replica_state::classify_replica;
 use crate::replication::semisync::{replica_ordinals, required_acks};
@@ -16,7 +16,7 @@ pub(super) fn is_still_required(observed: &Observed, ordinal: Ordinal) -> bool {
         return false;
     }
     // A cluster that has never reached its initial k does not accept writes yet.
-    let is_new = observed.record.k == 0 && observed.record.epoch <= 1;
+    let is_new = observed.record.k == 0 && observed.record.epoch <= Epoch(1);
     // With this few instances, the fence cannot have taken effect.
     let is_needed_always = observed.instances.len() < needed + 2;
     if is_new || is_needed_always {

@@ -1,32 +1,40 @@
-//! Parses text into [`Observed`]. Unknown keywords are errors, so that a typo cannot silently
-//! select a default.
+//! Parses the snapshots of scenario files and `katazuke explain`, in the format of
+//! [`katazuke_core::notation`]. Unknown keywords are errors, so that a typo cannot silently select a
+//! default.
+
+mod cluster;
+mod disk;
+mod server;
+mod source;
+mod stored_record;
+mod tokens;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use gtid::{GtidSet, Uuid};
 use thiserror::Error;
 
-use super::cluster::{
+use crate::cluster::{
     expand_uuids, parse_approval, parse_pending_deletions, parse_request, parse_spec,
     parse_unused_pvc, parse_waits,
 };
-use super::disk::{parse_data_dir, parse_pvc, parse_rollback_archives};
-use super::server::{all_ordinals, parse_server};
-use super::stored_record::parse_stored_record;
-use super::tokens::{Result, Tokens};
+use crate::disk::{parse_data_dir, parse_pvc, parse_rollback_archives};
+use crate::server::{all_ordinals, parse_server};
+use crate::stored_record::parse_stored_record;
+use crate::tokens::{Result, Tokens};
 
-use crate::observed::{
-    Agent, DataDirState, DeferredChanges, Instance, ManualFences, Mysqld, ObservationFailure,
+use katazuke_core::observed::{
+    Agent, DataDirState, DeferredChanges, Instance, Job, ManualFences, Mysqld, ObservationFailure,
     Observed, Pod, RejectedCommand, Role, Seen, SwitchoverRequest, Volume, WaitDurations,
 };
-use crate::record::{
-    Bootstrap, DurabilityLevel, FormerPrimary, Member, Ordinal, Record, Transition,
-    TransitionPhase, TransitionType, VolumeGeneration,
+use katazuke_core::record::{
+    Bootstrap, DurabilityLevel, Epoch, FormerPrimary, Member, Ordinal, Record, Transition,
+    TransitionPhase, TransitionType, Version, VolumeGeneration,
 };
-use crate::replication::routing::PrimaryEndpoints;
-use crate::storage::disk_space::DiskSpace;
-use crate::storage::fsync_latency::FsyncLatency;
-use crate::storage::terminating_pvc::defer_spec_changes;
+use katazuke_core::replication::routing::PrimaryEndpoints;
+use katazuke_core::storage::disk_space::DiskSpace;
+use katazuke_core::storage::fsync_latency::FsyncLatency;
+use katazuke_core::storage::terminating_pvc::defer_spec_changes;
 
 /// A syntax error and its location.
 #[derive(Debug, Error, PartialEq, Eq)]
@@ -52,7 +60,7 @@ pub fn parse_snapshot(text: &str) -> std::result::Result<Observed, ParseError> {
         approvals: Vec::new(),
         manual_fences: ManualFences::default(),
         unknown_annotations: Vec::new(),
-        adoption: crate::observed::AdoptionFacts::default(),
+        adoption: katazuke_core::observed::AdoptionFacts::default(),
         primary_endpoints: None,
         waits: WaitDurations::default(),
     };
@@ -122,7 +130,7 @@ fn parse_line(observed: &mut Observed, line: &str) -> Result<()> {
             observed.primary_endpoints = Some(route);
             return Ok(());
         }
-        "adoption" => return super::adoption::parse(&mut observed.adoption, rest),
+        "adoption" => return cluster::parse_adoption(&mut observed.adoption, rest),
         "unknown" => {
             observed.unknown_annotations.push(rest.trim().to_owned());
             return Ok(());
@@ -152,7 +160,7 @@ fn parse_line(observed: &mut Observed, line: &str) -> Result<()> {
     tokens.reject_unused()
 }
 
-pub(super) fn parse_uuid(text: &str) -> Result<Uuid> {
+fn parse_uuid(text: &str) -> Result<Uuid> {
     let long = match text.len() {
         1 => [8, 4, 4, 4, 12].map(|count| text.repeat(count)).join("-"),
         _ => text.to_owned(),
@@ -160,7 +168,7 @@ pub(super) fn parse_uuid(text: &str) -> Result<Uuid> {
     long.parse().map_err(|_| format!("invalid UUID `{text}`"))
 }
 
-pub(super) fn parse_gtids(text: &str) -> Result<GtidSet> {
+fn parse_gtids(text: &str) -> Result<GtidSet> {
     let mut set = GtidSet::new();
     for part in text
         .split(',')
@@ -177,14 +185,14 @@ pub(super) fn parse_gtids(text: &str) -> Result<GtidSet> {
     Ok(set)
 }
 
-pub(super) fn parse_ordinal(text: &str) -> Result<Ordinal> {
+fn parse_ordinal(text: &str) -> Result<Ordinal> {
     text.parse()
         .map(Ordinal)
         .map_err(|_| format!("invalid ordinal `{text}`"))
 }
 
 /// A synthetic PVC UID. Generation 0 has no suffix, as in replication account names.
-pub(super) fn pvc_uid(ordinal: Ordinal, generation: u32) -> String {
+fn pvc_uid(ordinal: Ordinal, generation: u32) -> String {
     match generation {
         0 => format!("claim-{ordinal}"),
         _ => format!("claim-{ordinal}.{generation}"),
@@ -192,7 +200,7 @@ pub(super) fn pvc_uid(ordinal: Ordinal, generation: u32) -> String {
 }
 
 /// Parses `ordinal/uuid` or `ordinal/uuid/incarnation`.
-pub(super) fn parse_member(text: &str) -> Result<Member> {
+fn parse_member(text: &str) -> Result<Member> {
     let mut parts = text.split('/');
     let number = parse_ordinal(parts.next().unwrap_or_default())?;
     let uuid = parse_uuid(
@@ -216,8 +224,8 @@ fn parse_record(tokens: &Tokens) -> Result<Record> {
         .filter(|part| !part.is_empty());
     let bootstrap = tokens.get("bootstrap").map(parse_ordinal).transpose()?;
     Ok(Record {
-        version: tokens.number("v", 0)?,
-        epoch: tokens.number("e", 0)?,
+        version: Version(tokens.number("v", 0)?),
+        epoch: Epoch(tokens.number("e", 0)?),
         primary: tokens.get("primary").map(parse_member).transpose()?,
         k: tokens.number("k", 0)?,
         acknowledge: if tokens.has("fsynced") {
@@ -261,12 +269,12 @@ fn parse_record(tokens: &Tokens) -> Result<Record> {
         standby: tokens.has("standby"),
         adopted: tokens
             .get("adopted")
-            .map(str::parse)
+            .map(|text| text.parse().map(Version))
             .transpose()
             .map_err(|_| "invalid version in adopted=")?,
         not_strict: tokens
             .get("not-strict")
-            .map(str::parse)
+            .map(|text| text.parse().map(Epoch))
             .transpose()
             .map_err(|_| "invalid epoch in not-strict=")?,
     })
@@ -305,6 +313,7 @@ fn parse_transition(text: &str) -> Result<Transition> {
         step,
         since: since
             .parse()
+            .map(Version)
             .map_err(|_| format!("invalid version `{since}`"))?,
         from: if kind == TransitionType::Reconfigure {
             None
@@ -330,6 +339,7 @@ fn parse_former_primary(text: &str) -> Result<FormerPrimary> {
         uuid: parse_uuid(server)?,
         epoch: epoch
             .parse()
+            .map(Epoch)
             .map_err(|_| format!("invalid epoch `{epoch}`"))?,
         kept: parse_gtids(kept)?,
         strict: *strict != "loose",
@@ -339,7 +349,7 @@ fn parse_former_primary(text: &str) -> Result<FormerPrimary> {
 }
 
 /// Parses `ordinal/generation`.
-pub(super) fn parse_generation(text: &str) -> Result<VolumeGeneration> {
+fn parse_generation(text: &str) -> Result<VolumeGeneration> {
     let (instance, number) = text
         .split_once('/')
         .ok_or_else(|| format!("expected ordinal/generation, got `{text}`"))?;
@@ -371,11 +381,9 @@ fn parse_instance(tokens: &Tokens, ordinal: Ordinal, record: &Record) -> Result<
             .map(|_| tokens.get("reason").unwrap_or("Trouble").to_owned()),
     };
     let pvc = parse_pvc(ordinal, tokens)?;
-    let rejection = tokens.get("refused").map(|act| RejectedCommand {
-        command: act.to_owned(),
-        version: record.version,
-        message: "refused in this scenario".to_owned(),
-    });
+    let rejection = tokens
+        .get("refused")
+        .map(|name| RejectedCommand::parse(name, record.version, "refused in this scenario"));
     let silent = tokens.milliseconds("silent")?;
     let agent = match (silent, tokens.has("nopod"), tokens.has("noagent")) {
         (Some(milliseconds), _, _) => Seen::Unknown(ObservationFailure {
@@ -404,7 +412,7 @@ fn parse_instance(tokens: &Tokens, ordinal: Ordinal, record: &Record) -> Result<
 
 fn parse_agent(tokens: &Tokens, record: &Record) -> Result<Agent> {
     let source_silent = tokens.milliseconds("source-silent")?;
-    let seen_version = tokens.number("seen", record.version)?;
+    let seen_version = Version(tokens.number("seen", record.version.0)?);
     let (volume, mysqld) = parse_volume_and_mysqld(tokens, seen_version, record.enforce)?;
     let follows = matches!(&mysqld, Mysqld::Running(server) if server.replication.is_some());
     Ok(Agent {
@@ -412,19 +420,19 @@ fn parse_agent(tokens: &Tokens, record: &Record) -> Result<Agent> {
         seen_version,
         self_fenced: tokens
             .get("self-fenced")
-            .map(str::parse)
+            .map(|text| text.parse().map(Version))
             .transpose()
             .map_err(|_| "invalid version in self-fenced=")?,
         not_strict: tokens
             .all("not-strict")
             .into_iter()
-            .filter_map(|epoch| epoch.parse().ok())
+            .filter_map(|epoch| epoch.parse().map(Epoch).ok())
             .collect(),
         volume,
         mysqld,
         no_op_gtids: tokens.gtids("no-op")?,
         terminating: tokens.has("terminating"),
-        job: tokens.get("job").map(str::to_owned),
+        job: tokens.get("job").map(Job::parse),
         job_failure: tokens.get("job-failure").map(str::to_owned),
         unchanged_milliseconds: tokens.milliseconds("settled")?.unwrap_or(60_000),
         unresponsive_milliseconds: tokens.milliseconds("unanswered")?.unwrap_or(0),
@@ -448,7 +456,7 @@ fn parse_agent(tokens: &Tokens, record: &Record) -> Result<Agent> {
 
 fn parse_volume_and_mysqld(
     tokens: &Tokens,
-    seen_version: u64,
+    seen_version: Version,
     level: DurabilityLevel,
 ) -> Result<(Volume, Mysqld)> {
     let stopped = Mysqld::Stopped {

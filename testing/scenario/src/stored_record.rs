@@ -1,13 +1,13 @@
 //! Parses an agent's stored HA record: `told="e=2 primary=0/a k=1 ackers=1/b,2/c"`, or `told=other`
 //! for a volume from another cluster.
 
-use super::parse::parse_member;
-use super::tokens::{Result, Tokens};
-use crate::autonomous::StoredTopology;
-use crate::observed::StoredRecord;
-use crate::record::DurabilityLevel;
+use crate::parse_member;
+use crate::tokens::{Result, Tokens};
+use katazuke_core::autonomous::StoredTopology;
+use katazuke_core::observed::StoredRecord;
+use katazuke_core::record::{DurabilityLevel, Epoch, Version};
 
-pub(super) fn parse_stored_record(tokens: &Tokens, seen_version: u64) -> Result<StoredRecord> {
+pub(crate) fn parse_stored_record(tokens: &Tokens, seen_version: Version) -> Result<StoredRecord> {
     let text = match tokens.get("told") {
         None => return Ok(StoredRecord::NotReported),
         Some("other") => return Ok(StoredRecord::OtherCluster),
@@ -17,7 +17,7 @@ pub(super) fn parse_stored_record(tokens: &Tokens, seen_version: u64) -> Result<
     let ackers = tokens.get("ackers").unwrap_or_default().split(',');
     let topology = StoredTopology {
         version: seen_version,
-        epoch: tokens.number("e", 0)?,
+        epoch: Epoch(tokens.number("e", 0)?),
         instances: tokens.number("instances", 3)?,
         primary: tokens.get("primary").map(parse_member).transpose()?,
         k: tokens.number("k", 0)?,

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gtid::GtidSet;
 
-use super::parse::parse_ordinal;
-use crate::record::Ordinal;
+use crate::parse_ordinal;
+use katazuke_core::record::Ordinal;
 
 /// A parse result with an error message.
-pub(super) type Result<T> = std::result::Result<T, String>;
+pub(crate) type Result<T> = std::result::Result<T, String>;
 
 fn parse_duration(key: &str, text: &str) -> Result<u64> {
     let (digits, factor) = match (text.strip_suffix("ms"), text.strip_suffix('s')) {
@@ -23,13 +23,13 @@ fn parse_duration(key: &str, text: &str) -> Result<u64> {
 }
 
 /// The tokens of a line. Lookups are tracked, so that unknown keywords can be rejected.
-pub(super) struct Tokens {
+pub(crate) struct Tokens {
     tokens: Vec<(String, String)>,
     used: std::cell::RefCell<BTreeSet<usize>>,
 }
 
 impl Tokens {
-    pub(super) fn new(line: &str) -> Tokens {
+    pub(crate) fn new(line: &str) -> Tokens {
         let mut tokens = Vec::new();
         let mut rest = line.trim();
         while !rest.is_empty() {
@@ -54,7 +54,7 @@ impl Tokens {
         }
     }
 
-    pub(super) fn all(&self, key: &str) -> Vec<&str> {
+    pub(crate) fn all(&self, key: &str) -> Vec<&str> {
         let matching = self
             .tokens
             .iter()
@@ -68,15 +68,15 @@ impl Tokens {
             .collect()
     }
 
-    pub(super) fn get(&self, key: &str) -> Option<&str> {
+    pub(crate) fn get(&self, key: &str) -> Option<&str> {
         self.all(key).first().copied()
     }
 
-    pub(super) fn has(&self, key: &str) -> bool {
+    pub(crate) fn has(&self, key: &str) -> bool {
         self.get(key).is_some()
     }
 
-    pub(super) fn number<T: std::str::FromStr>(&self, key: &str, default: T) -> Result<T> {
+    pub(crate) fn number<T: std::str::FromStr>(&self, key: &str, default: T) -> Result<T> {
         match self.get(key) {
             None => Ok(default),
             Some(text) => text
@@ -85,14 +85,14 @@ impl Tokens {
         }
     }
 
-    pub(super) fn milliseconds(&self, key: &str) -> Result<Option<u64>> {
+    pub(crate) fn milliseconds(&self, key: &str) -> Result<Option<u64>> {
         self.get(key)
             .map(|text| parse_duration(key, text))
             .transpose()
     }
 
     /// Parses per-instance durations: `key=1/30s key=2/5s`.
-    pub(super) fn instance_durations(&self, key: &str) -> Result<BTreeMap<Ordinal, u64>> {
+    pub(crate) fn instance_durations(&self, key: &str) -> Result<BTreeMap<Ordinal, u64>> {
         let each = self.all(key).into_iter().map(|text| {
             let (ordinal, time) = text.split_once('/').ok_or_else(|| {
                 format!("invalid {key}={text}: expected ordinal/duration (1/30s)")
@@ -102,12 +102,12 @@ impl Tokens {
         each.collect()
     }
 
-    pub(super) fn gtids(&self, key: &str) -> Result<GtidSet> {
+    pub(crate) fn gtids(&self, key: &str) -> Result<GtidSet> {
         self.get(key)
-            .map_or_else(|| Ok(GtidSet::new()), super::parse::parse_gtids)
+            .map_or_else(|| Ok(GtidSet::new()), crate::parse_gtids)
     }
 
-    pub(super) fn reject_unused(&self) -> Result<()> {
+    pub(crate) fn reject_unused(&self) -> Result<()> {
         let used = self.used.borrow();
         match self
             .tokens

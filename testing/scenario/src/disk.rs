@@ -2,14 +2,15 @@
 
 use gtid::GtidSet;
 
-use super::parse::{parse_gtids, parse_uuid};
-use super::tokens::{Result, Tokens};
-use crate::observed::{
+use crate::tokens::{Result, Tokens};
+use crate::{parse_gtids, parse_uuid};
+use katazuke_core::Epoch;
+use katazuke_core::observed::{
     BinlogSummary, DataDirState, Pvc, RollbackArchive, RollbackMarker, RollbackMethod,
 };
-use crate::storage::replacement::Replacement;
+use katazuke_core::storage::replacement::Replacement;
 
-pub(super) fn parse_data_dir(tokens: &Tokens) -> Result<DataDirState> {
+pub(crate) fn parse_data_dir(tokens: &Tokens) -> Result<DataDirState> {
     let Some(server) = tokens.get("gated").or_else(|| tokens.get("data")) else {
         return Err(
             "missing instance state: expected running=, gated=, empty, locked, half-clone, \
@@ -62,6 +63,7 @@ fn parse_rollback_marker(text: &str) -> Result<RollbackMarker> {
         uuid: parse_uuid(server)?,
         epoch: epoch
             .parse()
+            .map(Epoch)
             .map_err(|_| format!("invalid epoch `{epoch}`"))?,
         kept: parse_gtids(kept)?,
         method: match *method {
@@ -74,7 +76,7 @@ fn parse_rollback_marker(text: &str) -> Result<RollbackMarker> {
 }
 
 /// Parses `archive=name/a:1-3/60`. The last part is the age in seconds, or `-` if unknown.
-pub(super) fn parse_rollback_archives(tokens: &Tokens) -> Result<Vec<RollbackArchive>> {
+pub(crate) fn parse_rollback_archives(tokens: &Tokens) -> Result<Vec<RollbackArchive>> {
     tokens
         .all("archive")
         .into_iter()
@@ -99,10 +101,10 @@ fn parse_rollback_archive(text: &str) -> Result<RollbackArchive> {
     })
 }
 
-pub(super) fn parse_pvc(ordinal: crate::record::Ordinal, tokens: &Tokens) -> Result<Pvc> {
+pub(crate) fn parse_pvc(ordinal: katazuke_core::record::Ordinal, tokens: &Tokens) -> Result<Pvc> {
     let generation = tokens.number("claim", 0)?;
     Ok(Pvc {
-        uid: super::parse::pvc_uid(ordinal, generation),
+        uid: crate::pvc_uid(ordinal, generation),
         generation,
         served: !tokens.has("never-served"),
         retained: tokens.has("kept"),

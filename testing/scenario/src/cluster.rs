@@ -1,16 +1,16 @@
-//! Parses the cluster-level lines `spec:`, `request:`, `consent:`, `waits:` and `left:`.
+//! Parses the cluster-level lines `spec:`, `request:`, `consent:`, `waits:`, `adoption:` and `left:`.
 
-use super::parse::{parse_generation, parse_gtids, parse_ordinal, parse_uuid, pvc_uid};
-use super::tokens::{Result, Tokens};
-use crate::observed::{
-    ObservationFailure, OperatingMode, ReadPolicy, RebuildPolicy, ReplicaShortagePolicy,
-    RetentionMark, RetentionReason, ScaleDownPolicy, Seen, Spec, SwitchoverRequest, UnusedPvc,
-    WaitDurations,
+use crate::tokens::{Result, Tokens};
+use crate::{parse_generation, parse_gtids, parse_ordinal, parse_uuid, pvc_uid};
+use katazuke_core::observed::{
+    AdoptionFacts, IgnoredAdoption, ObservationFailure, OperatingMode, ReadPolicy, RebuildPolicy,
+    ReplicaShortagePolicy, RetentionMark, RetentionReason, ScaleDownPolicy, Seen, Spec,
+    SwitchoverRequest, UnusedPvc, WaitDurations,
 };
-use crate::record::{DurabilityLevel, PendingPvcDeletion, VolumeGeneration};
-use crate::requests::approval::{Approval, ApprovalKind, parse};
+use katazuke_core::record::{DurabilityLevel, PendingPvcDeletion, VolumeGeneration};
+use katazuke_core::requests::approval::{Approval, ApprovalKind, parse};
 
-pub(super) fn parse_spec(tokens: &Tokens) -> Result<Spec> {
+pub(crate) fn parse_spec(tokens: &Tokens) -> Result<Spec> {
     let mode = match tokens.get("mode") {
         None | Some("run") => OperatingMode::Run,
         Some("paused") => OperatingMode::Paused,
@@ -50,12 +50,12 @@ pub(super) fn parse_spec(tokens: &Tokens) -> Result<Spec> {
         keep_old_volume_seconds: tokens.milliseconds("keep-old-volume")?.unwrap_or(0) / 1000,
         keep_archive_seconds: tokens.milliseconds("keep-archive")?.unwrap_or(0) / 1000,
         adopts: tokens.has("adopts"),
-        source: super::source::parse_request(tokens)?,
+        source: crate::source::parse_request(tokens)?,
         mode,
     })
 }
 
-pub(super) fn parse_waits(tokens: &Tokens) -> Result<WaitDurations> {
+pub(crate) fn parse_waits(tokens: &Tokens) -> Result<WaitDurations> {
     Ok(WaitDurations {
         too_few_ackers_milliseconds: tokens.milliseconds("short")?.unwrap_or(0),
         unwritable_milliseconds: tokens.milliseconds("closed")?.unwrap_or(0),
@@ -72,7 +72,7 @@ pub(super) fn parse_waits(tokens: &Tokens) -> Result<WaitDurations> {
 
 /// Parses an unused PVC: `left: volume=2 generation=1 kept`, optionally with `replaced-by=2` and
 /// `kept-for=60s`. `left: unknown` means that the PVCs were not observed.
-pub(super) fn parse_unused_pvc(unused: &mut Seen<Vec<UnusedPvc>>, tokens: &Tokens) -> Result<()> {
+pub(crate) fn parse_unused_pvc(unused: &mut Seen<Vec<UnusedPvc>>, tokens: &Tokens) -> Result<()> {
     if tokens.has("unknown") {
         *unused = Seen::Unknown(ObservationFailure {
             milliseconds: 0,
@@ -108,7 +108,7 @@ pub(super) fn parse_unused_pvc(unused: &mut Seen<Vec<UnusedPvc>>, tokens: &Token
 }
 
 /// Parses each `given-up=ordinal/generation`.
-pub(super) fn parse_pending_deletions(tokens: &Tokens) -> Result<Vec<PendingPvcDeletion>> {
+pub(crate) fn parse_pending_deletions(tokens: &Tokens) -> Result<Vec<PendingPvcDeletion>> {
     let all = tokens.all("given-up").into_iter();
     all.map(|text| {
         let VolumeGeneration {
@@ -124,7 +124,7 @@ pub(super) fn parse_pending_deletions(tokens: &Tokens) -> Result<Vec<PendingPvcD
     .collect()
 }
 
-pub(super) fn parse_request(tokens: &Tokens) -> Result<SwitchoverRequest> {
+pub(crate) fn parse_request(tokens: &Tokens) -> Result<SwitchoverRequest> {
     let id = tokens.get("id").ok_or("missing id= in request")?.to_owned();
     Ok(SwitchoverRequest {
         id,
@@ -133,7 +133,7 @@ pub(super) fn parse_request(tokens: &Tokens) -> Result<SwitchoverRequest> {
 }
 
 /// Parses an annotation key and value, such as `accept-loss epoch=2 instance=shop-1 gtids=a:1-9`.
-pub(super) fn parse_approval(text: &str) -> Result<Approval> {
+pub(crate) fn parse_approval(text: &str) -> Result<Approval> {
     let text = expand_uuids(text.trim());
     let (token, value) = text.split_once(' ').unwrap_or((&text, ""));
     let kind = ApprovalKind::ALL
@@ -144,7 +144,7 @@ pub(super) fn parse_approval(text: &str) -> Result<Approval> {
 }
 
 /// Expands abbreviated UUIDs, leaving invalid values unchanged.
-pub(super) fn expand_uuids(text: &str) -> String {
+pub(crate) fn expand_uuids(text: &str) -> String {
     let token = |token: &str| match token.split_once('=') {
         Some(("gtids", set)) => parse_gtids(set).map_or_else(
             |_| token.to_owned(),
@@ -160,4 +160,19 @@ pub(super) fn expand_uuids(text: &str) -> String {
     };
     let tokens: Vec<String> = text.split_whitespace().map(token).collect();
     tokens.join(" ")
+}
+
+/// Parses keywords such as `foreign-data malformed`.
+pub(crate) fn parse_adoption(facts: &mut AdoptionFacts, text: &str) -> Result<()> {
+    for word in text.split_whitespace() {
+        match word {
+            "foreign-data" => facts.has_foreign_data = true,
+            "malformed" => facts.ignored = Some(IgnoredAdoption::Malformed),
+            "own-uid" => facts.ignored = Some(IgnoredAdoption::OwnUid),
+            "no-pvcs" => facts.ignored = Some(IgnoredAdoption::NoPvcs),
+            "has-record" => facts.ignored = Some(IgnoredAdoption::HasRecord),
+            _ => return Err(format!("unknown adoption keyword `{word}`")),
+        }
+    }
+    Ok(())
 }

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use super::parse::{parse_ordinal, parse_uuid};
-use super::tokens::{Result, Tokens};
-use crate::observed::{
-    BinlogCoordinates, ClientAccess, ReceiverState, RelayLogDurability, Replication, Server,
-    SettingDrift,
+use crate::tokens::{Result, Tokens};
+use crate::{parse_ordinal, parse_uuid};
+use katazuke_core::observed::{
+    BinlogCoordinates, ClientAccess, ReceiverState, RelayLogDurability, Replication,
+    ReplicationError, Server, SettingDrift,
 };
-use crate::record::{DurabilityLevel, Ordinal};
+use katazuke_core::record::{DurabilityLevel, Ordinal, Version};
 
-pub(super) fn parse_server(
+pub(crate) fn parse_server(
     tokens: &Tokens,
-    seen_version: u64,
+    seen_version: Version,
     level: DurabilityLevel,
 ) -> Result<Server> {
     let access = match (
@@ -28,7 +28,7 @@ pub(super) fn parse_server(
     let executed = tokens.gtids("executed")?;
     let k: u32 = tokens.number("k", 0)?;
     Ok(Server {
-        as_of_version: tokens.number("as-of", seen_version)?,
+        as_of_version: Version(tokens.number("as-of", seen_version.0)?),
         uuid: parse_uuid(tokens.get("running").unwrap_or_default())?,
         version: (9, 7, tokens.number("patch", 4)?),
         last_binlog: tokens.gtids("last-binlog")?,
@@ -52,7 +52,7 @@ pub(super) fn parse_server(
             .collect(),
         app_ready: !tokens.has("no-app"),
         unlocked_accounts: parse_unlocked_accounts(tokens)?,
-        source: super::source::parse_link(tokens)?,
+        source: crate::source::parse_link(tokens)?,
     })
 }
 
@@ -87,7 +87,7 @@ fn parse_drift(tokens: &Tokens) -> Result<Vec<SettingDrift>> {
 }
 
 /// A placeholder that is replaced by the listed instances after all lines are parsed.
-pub(super) fn all_ordinals() -> BTreeSet<Ordinal> {
+pub(crate) fn all_ordinals() -> BTreeSet<Ordinal> {
     (0..9).map(Ordinal).collect()
 }
 
@@ -128,8 +128,8 @@ fn parse_replication(tokens: &Tokens, from: &str) -> Result<Replication> {
             .map_err(|_| "invalid number in lag=")?,
         relay_log_full: tokens.has("relay-log-full"),
         applier_lock_wait: tokens.get("applier-waits").map(str::to_owned),
-        receiver_error: tokens.get("receiver-error").map(str::to_owned),
-        applier_error: tokens.get("applier-error").map(str::to_owned),
+        receiver_error: tokens.get("receiver-error").map(ReplicationError::parse),
+        applier_error: tokens.get("applier-error").map(ReplicationError::parse),
     })
 }
 

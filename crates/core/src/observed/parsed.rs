@@ -1,0 +1,148 @@
+//! Values that arrive as text. Each is parsed here, once, so that no decision depends on wording.
+
+use crate::record::Version;
+
+/// The last error of a replica's receiver or applier thread.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReplicationError {
+    pub kind: ReplicationErrorKind,
+    /// The error number and mysqld's message.
+    pub text: String,
+}
+
+/// The replication errors that a simple retry would not fix.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReplicationErrorKind {
+    /// ER_SERVER_SOURCE_FATAL_ERROR_READING_BINLOG: the source has purged the required binlogs.
+    BinlogsPurged,
+    /// CR_SERVER_LOST before the handshake of an accepted connection. An unreachable source (2003),
+    /// or one that refuses or closes the connection, gives a different error.
+    HandshakeTimeout,
+    /// ER_REPLICA_RELAY_LOG_READ_FAILURE. A restart would fail at the same place, so no command
+    /// restarts the applier or clears the error.
+    RelayLogUnreadable,
+    /// ER_DISK_FULL, ER_ERROR_ON_WRITE or ER_RECORD_FILE_FULL (also for a table size limit). mysqld
+    /// does not restart the applier when space is freed.
+    DiskFull,
+    /// The replica's data differs from the primary's.
+    DifferentData,
+    Other,
+}
+
+/// Errors that a transaction which succeeded on the primary can meet only on different data.
+const DIFFERENT_DATA_ERRORS: [&[u32]; 7] = [
+    // A row is missing or duplicated, or violates a constraint or the partitioning.
+    &[
+        1022, 1032, 1062, 1216, 1217, 1451, 1452, 1526, 1586, 3648, 3819,
+    ],
+    // A database, table or view is missing or exists already.
+    &[1007, 1008, 1049, 1050, 1051, 1146, 1347],
+    // A column, index or partition differs.
+    &[1054, 1060, 1061, 1068, 1072, 1091, 1176, 1507, 1517, 13146],
+    // A constraint differs.
+    &[1824, 1826, 3730, 3821, 3822, 3940],
+    // A routine, trigger, event or XA transaction is missing or exists already.
+    &[1304, 1305, 1359, 1360, 1397, 1440, 1537, 1539],
+    // An account or grant is missing or exists already.
+    &[1133, 1141, 1147, 1396, 1403, 1410, 3523],
+    // A table is corrupt or has lost its tablespace.
+    &[1034, 1194, 1712, 1812],
+];
+
+impl ReplicationError {
+    /// Parses `<number> <message>`, as agents report it.
+    pub fn parse(text: &str) -> Self {
+        let number = text.split(' ').next().and_then(|word| word.parse().ok());
+        let kind = match number {
+            Some(13114) if text.contains("purged") => ReplicationErrorKind::BinlogsPurged,
+            Some(2013) if text.contains("waiting for initial communication packet") => {
+                ReplicationErrorKind::HandshakeTimeout
+            }
+            Some(13121) => ReplicationErrorKind::RelayLogUnreadable,
+            Some(1021 | 1026 | 1114) => ReplicationErrorKind::DiskFull,
+            Some(number) if DIFFERENT_DATA_ERRORS.concat().contains(&number) => {
+                ReplicationErrorKind::DifferentData
+            }
+            Some(_) | None => ReplicationErrorKind::Other,
+        };
+        Self {
+            kind,
+            text: text.to_owned(),
+        }
+    }
+}
+
+/// An agent's running background job.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Job {
+    pub kind: JobKind,
+    /// The job's name and stage, for messages.
+    pub description: String,
+}
+
+/// The jobs that decisions distinguish.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum JobKind {
+    Clone,
+    CatchUp,
+    Other,
+}
+
+impl Job {
+    /// Parses `<name>: <stage>`, where the name is that of the command that started the job.
+    pub fn parse(description: &str) -> Self {
+        let kind = match description.split([':', ' ']).next() {
+            Some("Clone") => JobKind::Clone,
+            Some("CatchUp") => JobKind::CatchUp,
+            Some(_) | None => JobKind::Other,
+        };
+        Self {
+            kind,
+            description: description.to_owned(),
+        }
+    }
+
+    pub(crate) fn stage(&self) -> Option<&str> {
+        Some(self.description.split_once(": ")?.1)
+    }
+}
+
+/// A rejected command. It is kept only in memory, so a restarted operator retries it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RejectedCommand {
+    pub kind: RejectedKind,
+    /// The command's [stable name](crate::AgentCommand::name).
+    pub name: String,
+    /// The record version that the command carried.
+    pub version: Version,
+    /// The agent's error message.
+    pub message: String,
+}
+
+/// The commands whose rejection changes the plan. All others are simply sent again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RejectedKind {
+    CommitEmpty,
+    DropArchive,
+    Freeze,
+    TruncateBinlog,
+    Other,
+}
+
+impl RejectedCommand {
+    pub fn parse(name: &str, version: Version, message: &str) -> Self {
+        let kind = match name {
+            "CommitEmpty" => RejectedKind::CommitEmpty,
+            "DropArchive" => RejectedKind::DropArchive,
+            "Freeze" => RejectedKind::Freeze,
+            "Trim" => RejectedKind::TruncateBinlog,
+            _ => RejectedKind::Other,
+        };
+        Self {
+            kind,
+            name: name.to_owned(),
+            version,
+            message: message.to_owned(),
+        }
+    }
+}
