@@ -62,7 +62,7 @@ pub(crate) async fn run(
     }
     let read = async || backend.get_cluster(target).await;
     let progress = |current: &MySQLCluster| progress(&cluster, current);
-    follow_with(invocation, backend, out, (&cluster, progress), read).await
+    follow_with(invocation, backend, out, &cluster, progress, read).await
 }
 
 /// Returns the UID of the one earlier cluster that has PVCs, or of an adoption in progress.

@@ -17,33 +17,26 @@ pub const ALL_NAMESPACES: &str = "";
 /// The result of a command run in a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecResult {
-    /// The exit code.
     pub code: u8,
-    /// The standard error output.
     pub stderr: String,
 }
 
 /// A reference to a namespaced object.
 #[derive(Debug, Clone, Copy)]
 pub struct NamespacedName<'a> {
-    /// The object's namespace.
     pub namespace: &'a str,
-    /// The object's name.
     pub name: &'a str,
 }
 
 /// A reference to a container in a Pod.
 #[derive(Debug, Clone, Copy)]
 pub struct ContainerRef<'a> {
-    /// The Pod's namespace.
     pub namespace: &'a str,
-    /// The Pod's name.
     pub pod: &'a str,
     pub name: &'a str,
 }
 
 impl<'a> ContainerRef<'a> {
-    /// Returns a reference to the container's Pod.
     pub fn pod_ref(&self) -> NamespacedName<'a> {
         NamespacedName {
             namespace: self.namespace,
@@ -56,7 +49,6 @@ impl<'a> ContainerRef<'a> {
 pub enum ExecInput<'a> {
     /// Standard input is not attached.
     Closed,
-    /// The given bytes.
     Bytes(&'a [u8]),
     /// Bytes that are produced as the command consumes them.
     Chunks(&'a mut dyn Iterator<Item = Vec<u8>>),
@@ -78,10 +70,8 @@ pub struct LogOptions {
 /// The object kinds in a support bundle. Secret is deliberately absent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ResourceKind {
-    /// MySQLClusters.
     Cluster,
     Pod,
-    /// PVCs.
     Pvc,
     Service,
     ConfigMap,
@@ -115,22 +105,21 @@ impl ResourceKind {
 
 /// Access to Kubernetes, the terminal, local files and the clock.
 pub trait Backend {
-    /// Gets a MySQLCluster.
     fn get_cluster(
         &self,
-        of: NamespacedName<'_>,
+        target: NamespacedName<'_>,
     ) -> impl Future<Output = Result<MySQLCluster, PluginError>>;
 
     /// Lists the PVCs labeled with this cluster name, sorted by name.
     fn list_pvcs(
         &self,
-        of: NamespacedName<'_>,
+        target: NamespacedName<'_>,
     ) -> impl Future<Output = Result<Vec<PersistentVolumeClaim>, PluginError>>;
 
     /// Lists all events in the cluster's namespace.
     fn list_events(
         &self,
-        of: NamespacedName<'_>,
+        target: NamespacedName<'_>,
     ) -> impl Future<Output = Result<Vec<Event>, PluginError>>;
 
     /// Deletes a MySQLCluster, with its UID as a precondition.
@@ -142,7 +131,7 @@ pub trait Backend {
     /// Applies a merge patch to a MySQLCluster.
     fn patch_cluster(
         &self,
-        of: NamespacedName<'_>,
+        target: NamespacedName<'_>,
         patch: &Value,
     ) -> impl Future<Output = Result<(), PluginError>>;
 
@@ -164,7 +153,7 @@ pub trait Backend {
     fn has_terminal(&self) -> bool;
 
     /// Prints a message to standard error.
-    fn warn(&self, sentence: &str);
+    fn warn(&self, message: &str);
 
     /// Runs a command in a container, attached to the local terminal.
     fn exec_on_terminal(
@@ -176,7 +165,7 @@ pub trait Backend {
     /// Gets a Secret's data, decoded as UTF-8.
     fn get_secret(
         &self,
-        of: NamespacedName<'_>,
+        target: NamespacedName<'_>,
     ) -> impl Future<Output = Result<BTreeMap<String, String>, PluginError>>;
 
     /// Lists untyped objects by label selector. An empty selector matches all objects.
@@ -191,7 +180,7 @@ pub trait Backend {
     fn get_log(
         &self,
         container: ContainerRef<'_>,
-        asked: LogOptions,
+        options: LogOptions,
     ) -> impl Future<Output = Result<String, PluginError>>;
 
     /// Sends an HTTP GET to a Pod through the API server and returns the response body.
@@ -205,7 +194,6 @@ pub trait Backend {
     /// Creates a file that only its owner can access. Fails if the file exists.
     fn create_file(&self, path: &str, bytes: &[u8]) -> Result<(), PluginError>;
 
-    /// Lists the GameDays in a namespace.
     fn list_game_days(
         &self,
         namespace: &str,
@@ -236,13 +224,11 @@ pub trait Backend {
         backup: &MySQLBackup,
     ) -> impl Future<Output = Result<MySQLBackup, PluginError>>;
 
-    /// Gets a MySQLBackup.
     fn get_backup(
         &self,
-        of: NamespacedName<'_>,
+        target: NamespacedName<'_>,
     ) -> impl Future<Output = Result<MySQLBackup, PluginError>>;
 
-    /// Lists the MySQLBackups in a namespace.
     fn list_backups(
         &self,
         namespace: &str,
@@ -251,7 +237,6 @@ pub trait Backend {
     /// Waits between two reads of an object whose progress is shown.
     fn wait_before_poll(&self) -> impl Future<Output = ()>;
 
-    /// Returns the current time.
     fn now(&self) -> Timestamp;
 
     /// Gets the API server's version.

@@ -13,18 +13,16 @@ use crate::fence::FenceState::{Fenced, Unfenced};
 use crate::pause::PauseState::{Active, Paused};
 use crate::text::ColorMode;
 use crate::{
-    backup, credential, delete, explain, fence, game_day, import, logs, mysql, pause, promote,
+    adopt, backup, compare, credential, delete, explain, fence, game_day, import, logs, mysql, pause, promote,
     rebuild, report, restart, restore, rolled_back, status, switchover, timeline, topology,
 };
 
 /// A parsed command line with the settings resolved from the environment.
 #[derive(Debug)]
 pub struct Invocation<'a> {
-    /// The parsed command line.
     pub cli: &'a Cli,
     /// The namespace from `--namespace` or the kubeconfig context.
     pub namespace: String,
-    /// Whether to color the output.
     pub color: ColorMode,
 }
 
@@ -52,49 +50,43 @@ pub async fn run(
             cluster,
             operator_namespace,
             check,
-        } => {
-            let args = (cluster.as_str(), operator_namespace.as_str(), *check);
-            status::run(invocation, backend, out, args).await
-        }
+        } => status::run(invocation, backend, out, cluster, operator_namespace, *check).await,
         Command::RolledBack(args) => rolled_back::run(invocation, backend, out, args).await,
         Command::Switchover { cluster, to, id } => {
-            switchover::run(invocation, backend, out, (cluster, to.as_deref(), id)).await
+            switchover::run(invocation, backend, out, cluster, to.as_deref(), id).await
         }
         Command::Explain {
             cluster,
             operator_namespace,
-        } => explain::run(invocation, backend, out, (cluster, operator_namespace)).await,
+        } => explain::run(invocation, backend, out, cluster, operator_namespace).await,
         Command::Topology {
             cluster,
             operator_namespace,
-        } => topology::run(invocation, backend, out, (cluster, operator_namespace)).await,
+        } => topology::run(invocation, backend, out, cluster, operator_namespace).await,
         Command::Logs(args) => logs::run(invocation, backend, out, args).await,
         Command::Mysql(args) => mysql::run(invocation, backend, out, args).await,
         Command::Import(args) => import::run(invocation, backend, out, args).await,
         Command::Credential { cluster, format } => {
-            credential::run(invocation, backend, out, (cluster, *format)).await
+            credential::run(invocation, backend, out, cluster, *format).await
         }
         Command::Report {
             cluster,
             to,
             operator_namespace,
-        } => {
-            let args = (cluster.as_str(), to.as_deref(), operator_namespace.as_str());
-            report::run(invocation, backend, out, args).await
-        }
+        } => report::run(invocation, backend, out, cluster, to.as_deref(), operator_namespace).await,
         Command::Timeline { cluster } => timeline::run(invocation, backend, out, cluster).await,
         Command::Rebuild {
             cluster,
             instance,
             yes,
-        } => rebuild::run(invocation, backend, out, (cluster, instance, *yes)).await,
+        } => rebuild::run(invocation, backend, out, cluster, instance, *yes).await,
         Command::Fence { cluster, instance } => {
-            fence::run(invocation, backend, out, (cluster, instance), Fenced).await
+            fence::run(invocation, backend, out, cluster, instance, Fenced).await
         }
         Command::Unfence { cluster, instance } => {
-            fence::run(invocation, backend, out, (cluster, instance), Unfenced).await
+            fence::run(invocation, backend, out, cluster, instance, Unfenced).await
         }
-        Command::Compare(args) => crate::compare::run(invocation, backend, out, args).await,
+        Command::Compare(args) => compare::run(invocation, backend, out, args).await,
         Command::Promote(args) => Box::pin(promote::run(invocation, backend, out, args)).await,
         Command::Restart { cluster } => restart::run(invocation, backend, out, cluster).await,
         Command::Pause { cluster } => pause::run(invocation, backend, out, cluster, Paused).await,
@@ -107,7 +99,7 @@ pub async fn run(
             let desired = delete::DeleteMode::from_flags(*dry_run, *yes);
             delete::run(invocation, backend, out, cluster, desired).await
         }
-        Command::Adopt(args) => crate::adopt::run(invocation, backend, out, args).await,
+        Command::Adopt(args) => adopt::run(invocation, backend, out, args).await,
         Command::Backup(args) => backup::run(invocation, backend, out, args).await,
         Command::Restore(args) => restore::run(invocation, backend, out, args).await,
         Command::GameDay(args) => game_day::run(invocation, backend, out, args).await,

@@ -30,7 +30,8 @@ pub(crate) async fn run(
     invocation: &Invocation<'_>,
     backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
-    (cluster, format): (&str, Option<CredentialFormat>),
+    cluster: &str,
+    format: Option<CredentialFormat>,
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(cluster);
     backend.get_cluster(target).await?;

@@ -27,7 +27,8 @@ pub(crate) async fn run(
     invocation: &Invocation<'_>,
     backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
-    (cluster, instance): (&str, &str),
+    cluster: &str,
+    instance: &str,
     desired: FenceState,
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(cluster);

@@ -34,7 +34,6 @@ mod report;
 mod restart;
 mod restore;
 mod rolled_back;
-mod snapshot;
 mod status;
 mod switchover;
 pub mod text;
@@ -73,12 +72,12 @@ pub fn main() -> ExitCode {
     };
     match result {
         Ok(exit) => exit.into(),
-        Err(problem) => {
-            let message = problem.to_string();
+        Err(error) => {
+            let message = error.to_string();
             if !message.is_empty() {
                 eprintln!("{message}");
             }
-            problem.exit_status().into()
+            error.exit_status().into()
         }
     }
 }

@@ -52,7 +52,7 @@ pub(crate) async fn follow<K: Operation>(
     created: &K,
     read: impl AsyncFn() -> Result<K, PluginError>,
 ) -> Result<ExitStatus, PluginError> {
-    follow_with(invocation, backend, out, (created, K::progress), read).await
+    follow_with(invocation, backend, out, created, K::progress, read).await
 }
 
 /// Like [`follow`], for another operation on the same kind of object.
@@ -60,7 +60,8 @@ pub(crate) async fn follow_with<K: Operation>(
     invocation: &Invocation<'_>,
     backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
-    (created, progress): (&K, impl Fn(&K) -> Progress),
+    created: &K,
+    progress: impl Fn(&K) -> Progress,
     read: impl AsyncFn() -> Result<K, PluginError>,
 ) -> Result<ExitStatus, PluginError> {
     let mut last_message = String::new();

@@ -67,7 +67,7 @@ pub(crate) async fn run(
         is_withdrawn.store(reason_to_withdraw(resource).is_some(), Ordering::Relaxed);
         progress(resource)
     };
-    let result = follow_with(invocation, backend, out, (&resource, observe), &read).await;
+    let result = follow_with(invocation, backend, out, &resource, observe, &read).await;
     // A field of another manager would keep server-side apply from removing `spec.source`.
     if is_withdrawn.into_inner() || (result.is_ok() && policy(&read().await?).is_some()) {
         let patch = json!({"spec": {"source": {"promote": null}}});
@@ -212,10 +212,10 @@ mod tests {
     type Decision = Result<Option<PromotionPolicy>, String>;
 
     fn decide(phase: &str, force: bool, yes: bool) -> Decision {
-        decide_with(phase, ("Ready", "True"), force, yes)
+        decide_with(phase, "Ready", "True", force, yes)
     }
 
-    fn standby(phase: &str, (kind, status): (&str, &str)) -> MySQLCluster {
+    fn standby(phase: &str, kind: &str, status: &str) -> MySQLCluster {
         let condition = json!({
             "type": kind, "status": status, "reason": "Reason", "message": "Detail.",
             "lastTransitionTime": "2026-01-01T00:00:00Z",
@@ -231,14 +231,14 @@ mod tests {
         serde_json::from_value(resource).unwrap()
     }
 
-    fn decide_with(phase: &str, condition: (&str, &str), force: bool, yes: bool) -> Decision {
+    fn decide_with(phase: &str, kind: &str, status: &str, force: bool, yes: bool) -> Decision {
         let cluster = "shop".to_owned();
         let args = PromoteArgs {
             cluster,
             force,
             yes,
         };
-        check(&standby(phase, condition), &args)
+        check(&standby(phase, kind, status), &args)
     }
 
     #[test]
@@ -251,7 +251,7 @@ mod tests {
             ("Promoting", "False", WhenCaughtUp, false),
             ("Diverged", "False", Force, false),
         ] {
-            let mut resource = standby(phase, ("SourceMatches", matches));
+            let mut resource = standby(phase, "SourceMatches", matches);
             resource.spec.source.as_mut().unwrap().promote = Some(policy);
             let progress = progress(&resource);
             let is_failed = matches!(progress, Progress::Failed(_));
@@ -261,18 +261,18 @@ mod tests {
 
     #[test]
     fn names_an_obstacle_other_than_a_writable_source() {
-        for (phase, condition) in [
-            ("Following", ("SourceIsPrimary", "False")),
-            ("Following", ("SourceMatches", "Unknown")),
-            ("CaughtUp", ("SourceMatches", "False")),
+        for (phase, kind, status) in [
+            ("Following", "SourceIsPrimary", "False"),
+            ("Following", "SourceMatches", "Unknown"),
+            ("CaughtUp", "SourceMatches", "False"),
         ] {
-            let refusal = decide_with(phase, condition, false, false).unwrap_err();
+            let refusal = decide_with(phase, kind, status, false, false).unwrap_err();
             assert!(refusal.contains("Detail."), "{refusal}");
             assert!(!refusal.contains("super_read_only"), "{refusal}");
-            let forced = decide_with(phase, condition, true, true);
+            let forced = decide_with(phase, kind, status, true, true);
             assert_eq!(forced, Ok(Some(PromotionPolicy::Force)));
         }
-        let waiting = decide_with("CaughtUp", ("SourceMatches", "Unknown"), false, false);
+        let waiting = decide_with("CaughtUp", "SourceMatches", "Unknown", false, false);
         assert_eq!(waiting, Ok(Some(PromotionPolicy::WhenCaughtUp)));
     }
 

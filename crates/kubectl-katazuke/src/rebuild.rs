@@ -18,7 +18,9 @@ pub(crate) async fn run(
     invocation: &Invocation<'_>,
     backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
-    (cluster, instance, yes): (&str, &str, bool),
+    cluster: &str,
+    instance: &str,
+    yes: bool,
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(cluster);
     let resource = backend.get_cluster(target).await?;

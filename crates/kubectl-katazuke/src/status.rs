@@ -10,6 +10,7 @@ use api::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use tokio::io::AsyncWrite;
+use wire::explanation::Explanation;
 
 use crate::backend::Backend;
 use crate::backup;
@@ -17,14 +18,15 @@ use crate::command::{Invocation, print_json, print_text};
 use crate::error::PluginError;
 use crate::exit::ExitStatus;
 use crate::explain::{self, ExplainResponse};
-use crate::snapshot::ClusterSnapshot;
 use crate::text::{self, ColorMode, Severity, format_table, or_dash, printable};
 
 pub(crate) async fn run(
     invocation: &Invocation<'_>,
     backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
-    (cluster, operator_namespace, check): (&str, &str, bool),
+    cluster: &str,
+    operator_namespace: &str,
+    check: bool,
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(cluster);
     let resource = backend.get_cluster(target).await?;
@@ -106,14 +108,9 @@ fn format_status(
         line("source", &format!("{host}:{}: {phase}{lag}", spec.port));
     }
     line("backup", &backup::format_summary(resource));
-    let snapshot = response
-        .as_ref()
-        .map(|response| ClusterSnapshot::parse(&response.text));
-    match &snapshot {
-        Ok(snapshot) => line(
-            "next",
-            &or_dash(Some(&snapshot.next_action.replace('\n', "; "))),
-        ),
+    let explanation = response.as_ref().map(|response| &response.explanation);
+    match explanation {
+        Ok(explanation) => line("next", &or_dash(Some(&explanation.next.join("; ")))),
         Err(reason) => line(
             "lag",
             &format!("unavailable, as is the next action: {reason}"),
@@ -122,7 +119,7 @@ fn format_status(
     text.push('\n');
     text.push_str(&format_table(&instance_rows(
         &status.instances,
-        snapshot.as_ref().ok(),
+        explanation.ok(),
     )));
     text.push_str(&format_instance_messages(&status.instances));
     text.push_str(&format_abnormal_conditions(&status.conditions));
@@ -168,11 +165,7 @@ fn format_retained_pvcs(volumes: &[RetainedVolume]) -> String {
 }
 
 fn health_severity(resource: &MySQLCluster) -> Severity {
-    let status = resource.status.as_ref();
-    let is_true = |kind: &str| {
-        let mut conditions = status.into_iter().flat_map(|status| &status.conditions);
-        conditions.any(|condition| condition.type_ == kind && condition.status == "True")
-    };
+    let is_true = |kind| find_condition(resource, kind).is_some_and(|it| it.status == "True");
     match (is_true("Healthy"), is_true("Available")) {
         (true, _) => Severity::Normal,
         (false, true) => Severity::Warning,
@@ -182,11 +175,10 @@ fn health_severity(resource: &MySQLCluster) -> Severity {
 
 /// Returns a note if the status does not describe the current generation.
 fn stale_status_note(resource: &MySQLCluster, status: &MySQLClusterStatus) -> String {
-    let (Some(desired), observed) = (resource.metadata.generation, status.observed_generation)
-    else {
+    let Some(desired) = resource.metadata.generation else {
         return String::new();
     };
-    match observed {
+    match status.observed_generation {
         Some(observed) if observed == desired => String::new(),
         Some(observed) => {
             format!(
@@ -237,15 +229,12 @@ fn format_primary_change(change: &PrimaryChangeStatus) -> String {
 
 fn instance_rows(
     statuses: &[InstanceStatus],
-    snapshot: Option<&ClusterSnapshot<'_>>,
+    explanation: Option<&Explanation>,
 ) -> Vec<Vec<String>> {
     let header = ["INSTANCE", "ROLE", "SITUATION", "LAG", "PVC", "ROLLBACKS"];
     let lag = |name: &str| {
-        let mut observed = snapshot
-            .into_iter()
-            .flat_map(|snapshot| &snapshot.instances);
-        let (_, tokens) = observed.find(|(observed, _)| *observed == name)?;
-        Some(format!("{} s", tokens.number::<u64>("lag")?))
+        let observed = explanation?.instances.iter().find(|it| it.name == name)?;
+        Some(format!("{} s", observed.lag_seconds?))
     };
     let mut rows = vec![header.map(str::to_owned).to_vec()];
     rows.extend(statuses.iter().map(|instance| {

@@ -18,11 +18,13 @@ pub(crate) async fn run(
     invocation: &Invocation<'_>,
     backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
-    (cluster, to, id): (&str, Option<&str>, &str),
+    cluster: &str,
+    to: Option<&str>,
+    id: &str,
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(cluster);
     let resource = backend.get_cluster(target).await?;
-    validate_switchover(&resource, (to, id), target.namespace)?;
+    validate_switchover(&resource, to, id, target.namespace)?;
     let value = match to {
         Some(to) => format!("{id} to={to}"),
         None => id.to_owned(),
@@ -42,7 +44,8 @@ pub(crate) async fn run(
 /// Rejects a request that the operator would refuse or ignore.
 fn validate_switchover(
     resource: &MySQLCluster,
-    (to, id): (Option<&str>, &str),
+    to: Option<&str>,
+    id: &str,
     namespace: &str,
 ) -> Result<(), PluginError> {
     let name = resource.name_any();

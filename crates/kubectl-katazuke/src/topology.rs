@@ -6,51 +6,15 @@ use api::MySQLCluster;
 use kube::ResourceExt;
 use serde::Serialize;
 use tokio::io::AsyncWrite;
+use wire::explanation::{Instance, Member, State};
 
 use crate::PluginError;
 use crate::backend::Backend;
 use crate::command::{Invocation, print_json, print_text};
 use crate::exit::ExitStatus;
 use crate::explain::{self, ExplainResponse};
-use crate::snapshot::{ClusterSnapshot, LineTokens};
 use crate::text::{self, format_table, or_dash};
 
-/// The snapshot keywords shown in the STATE column. Positions and versions are left to `explain`.
-const STATE_KEYWORDS: [&str; 31] = [
-    "writes",
-    "source",
-    "source-lag",
-    "reads",
-    "opening",
-    "acks",
-    "waiters",
-    "receiver",
-    "applier-off",
-    "receiver-error",
-    "applier-error",
-    "starting",
-    "gated",
-    "locked",
-    "empty",
-    "half-initialised",
-    "half-clone",
-    "unreadable",
-    "error",
-    "silent",
-    "noagent",
-    "nopod",
-    "podless",
-    "no-claim",
-    "self-fenced",
-    "terminating",
-    "deleting",
-    "trouble",
-    "job",
-    "full",
-    "scarce",
-];
-
-/// The output of the command.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Topology {
@@ -72,7 +36,6 @@ struct Topology {
     instances: Vec<TopologyNode>,
 }
 
-/// One instance.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct TopologyNode {
@@ -90,12 +53,13 @@ pub(crate) async fn run(
     invocation: &Invocation<'_>,
     backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
-    (cluster, operator_namespace): (&str, &str),
+    cluster: &str,
+    operator_namespace: &str,
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(cluster);
     let resource = backend.get_cluster(target).await?;
     let topology = match explain::query_operator(backend, target, operator_namespace).await {
-        Ok(response) => topology_from_snapshot(&resource, &response),
+        Ok(response) => topology_from_operator(&resource, response),
         Err(reason) => topology_from_status(&resource, &reason.to_string()),
     };
     if invocation.is_json() {
@@ -106,73 +70,69 @@ pub(crate) async fn run(
     Ok(ExitStatus::Success)
 }
 
-fn topology_from_snapshot(
-    resource: &MySQLCluster,
-    ExplainResponse { leader, text }: &ExplainResponse,
-) -> Topology {
-    let snapshot = ClusterSnapshot::parse(text);
+fn topology_from_operator(resource: &MySQLCluster, response: ExplainResponse) -> Topology {
+    let ExplainResponse { leader, explanation } = response;
     let cluster = resource.name_any();
-    let instance_name = |ordinal: &str| format!("{cluster}-{ordinal}");
-    let members = snapshot.ha_members();
-    let name_of = |server: &str| {
-        let mut running = snapshot.instances.iter();
-        let runs = running.find(|(_, tokens)| tokens.value("running") == Some(server));
-        let recorded = members.iter().find(|(_, uuid)| *uuid == server);
-        let runs = runs.map(|(name, _)| (*name).to_owned());
-        runs.or_else(|| recorded.map(|(ordinal, _)| instance_name(ordinal)))
-            .unwrap_or_else(|| server.to_owned())
+    let record = explanation.record.as_ref();
+    let member_name = |member: &Member| format!("{cluster}-{}", member.ordinal);
+    // A source that is down reports no UUID, but the HA record may still name it.
+    let source_name = |uuid: &str| {
+        let mut instances = explanation.instances.iter();
+        if let Some(running) = instances.find(|it| it.server_uuid.as_deref() == Some(uuid)) {
+            return running.name.clone();
+        }
+        record
+            .into_iter()
+            .flat_map(|record| record.primary.iter().chain(&record.ackers))
+            .find(|member| member.server_uuid == uuid)
+            .map_or_else(|| uuid.to_owned(), member_name)
     };
-    let node = |(name, tokens): &(&str, LineTokens<'_>)| TopologyNode {
-        name: (*name).to_owned(),
-        role: tokens.value("role").map(str::to_owned),
-        source: tokens.value("from").map(name_of),
-        lag_seconds: tokens.number("lag"),
-        state: format_instance_state(tokens),
-        executed: tokens.value("executed").map(str::to_owned),
+    let node = |instance: &Instance| TopologyNode {
+        name: instance.name.clone(),
+        role: instance.role.clone(),
+        source: instance.source_uuid.as_deref().map(source_name),
+        lag_seconds: instance.lag_seconds,
+        state: format_instance_state(instance),
+        executed: instance.executed.clone(),
     };
-    let ackers = snapshot.record.value("ackers").unwrap_or_default();
-    let ackers = ackers
-        .split(',')
-        .filter_map(|acker| acker.split('/').next());
+    let ackers = record.into_iter().flat_map(|record| &record.ackers);
     Topology {
-        situation: snapshot.situation.to_owned(),
-        operator: Some(leader.clone()),
-        seen_at: snapshot.observed_at.map(str::to_owned),
+        instances: explanation.instances.iter().map(node).collect(),
+        situation: explanation.situation,
+        operator: Some(leader),
+        seen_at: explanation.observed_at,
         operator_error: None,
-        epoch: snapshot.record.number("e"),
-        version: snapshot.record.number("v"),
-        k: snapshot.record.number("k"),
-        ackers: ackers
-            .filter(|ordinal| !ordinal.is_empty())
-            .map(instance_name)
-            .collect(),
-        next: Some(snapshot.next_action.to_owned()).filter(|next| !next.is_empty()),
-        instances: snapshot.instances.iter().map(node).collect(),
+        epoch: record.map(|record| record.epoch),
+        version: record.map(|record| record.version),
+        k: record.map(|record| record.k),
+        ackers: ackers.map(member_name).collect(),
+        next: Some(explanation.next.join("\n")).filter(|next| !next.is_empty()),
         namespace: resource.namespace().unwrap_or_default(),
         cluster,
     }
 }
 
-fn format_instance_state(tokens: &LineTokens<'_>) -> String {
-    let mut states: Vec<String> = tokens
-        .iter()
-        .filter(|token| {
-            let key = token.split_once('=').map_or(*token, |(key, _)| key);
-            STATE_KEYWORDS.contains(&key)
-        })
-        .map(|token| match token {
-            // Only the source's transactions are written.
-            "writes" if tokens.value("source").is_some() => "standby".to_owned(),
-            other => other.to_owned(),
-        })
-        .collect();
-    let open = ["writes", "reads", "opening"]
-        .iter()
-        .any(|token| tokens.contains(token));
-    if tokens.value("running").is_some() && !open {
-        states.insert(0, "closed".to_owned());
+fn format_instance_state(instance: &Instance) -> String {
+    let has = |name: &str| instance.states.iter().any(|state| state.name == name);
+    let mut words = Vec::new();
+    if instance.server_uuid.is_some() && !(has("writes") || has("reads") || has("opening")) {
+        words.push("closed".to_owned());
     }
-    states.join(" ")
+    for State { name, value, message } in &instance.states {
+        words.push(if let Some(message) = message {
+            // One line, spelled as in the output of `explain`.
+            let message = message.replace('"', "'").replace('#', "no. ").replace('\n', " ");
+            format!("{name}=\"{message}\"")
+        } else if let Some(value) = value {
+            format!("{name}={value}")
+        } else if name == "writes" && has("source") {
+            // Only the source's transactions are written.
+            "standby".to_owned()
+        } else {
+            name.clone()
+        });
+    }
+    words.join(" ")
 }
 
 /// Builds the fallback topology, without sources or lag.
@@ -343,6 +303,26 @@ mod tests {
             .iter()
             .map(|(branch, node)| format!("{branch}{}", node.name))
             .collect()
+    }
+
+    #[test]
+    fn formats_states_on_one_line() {
+        let render = |states| {
+            format_instance_state(&Instance {
+                server_uuid: Some("a".to_owned()),
+                states,
+                ..Instance::default()
+            })
+        };
+        let error = State::with_message("applier-error", "row #1:\n\"x\"");
+        assert_eq!(
+            render(vec![error, State::flag("newer-state")]),
+            "closed applier-error=\"row no. 1: 'x'\" newer-state"
+        );
+        assert_eq!(
+            render(vec![State::flag("writes"), State::with_value("source", "following")]),
+            "standby source=following"
+        );
     }
 
     #[test]

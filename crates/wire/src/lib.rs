@@ -12,6 +12,7 @@ pub mod backup;
 mod command;
 mod config_validation;
 mod display;
+pub mod explanation;
 mod fault;
 pub mod layout;
 mod notice;

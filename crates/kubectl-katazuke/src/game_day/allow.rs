@@ -33,12 +33,13 @@ pub(super) async fn run(
     invocation: &Invocation<'_>,
     backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
-    (cluster, operator_namespace): (&str, &str),
+    cluster: &str,
+    operator_namespace: &str,
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(cluster);
     // Warn in case the name is mistyped.
-    if let Err(problem) = backend.get_cluster(target).await {
-        backend.warn(&format!("{problem}; printing its RBAC objects anyway"));
+    if let Err(error) = backend.get_cluster(target).await {
+        backend.warn(&format!("{error}; printing its RBAC objects anyway"));
     }
     let namespace = target.namespace;
     let resolved = resolve(backend, namespace, operator_namespace).await;

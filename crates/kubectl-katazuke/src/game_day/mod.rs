@@ -35,7 +35,7 @@ pub(crate) async fn run(
                 backend,
                 out,
                 game_day,
-                (drill.as_deref(), *seed),
+                drill.as_deref(), *seed,
             )
             .await
         }
@@ -44,7 +44,7 @@ pub(crate) async fn run(
         GameDayCommand::Allow {
             cluster,
             operator_namespace,
-        } => allow::run(invocation, backend, out, (cluster, operator_namespace)).await,
+        } => allow::run(invocation, backend, out, cluster, operator_namespace).await,
     }
 }
 

@@ -19,7 +19,8 @@ pub(super) async fn run(
     backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
     name: &str,
-    drill_and_seed: (Option<&str>, Option<i64>),
+    drill: Option<&str>,
+    seed: Option<i64>,
 ) -> Result<ExitStatus, PluginError> {
     let namespace = invocation.namespace.as_str();
     let game_days = backend.list_game_days(namespace).await?;
@@ -29,7 +30,7 @@ pub(super) async fn run(
     else {
         return Err(game_day_not_found(name, namespace, &game_days));
     };
-    let spec = gameday::manual_run_spec(name, &game_day.spec, drill_and_seed, backend.now());
+    let spec = gameday::manual_run_spec(name, &game_day.spec, (drill, seed), backend.now());
     let mut run = GameDayRun::new("", spec.map_err(PluginError::not_found)?);
     run.metadata = ObjectMeta {
         generate_name: Some(format!("{name}-")),

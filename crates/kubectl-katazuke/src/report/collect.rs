@@ -23,7 +23,8 @@ const MAX_LOG_LINES: i64 = 5_000;
 pub(super) async fn collect_bundle(
     invocation: &Invocation<'_>,
     backend: &impl Backend,
-    (cluster, operator_namespace): (&str, &str),
+    cluster: &str,
+    operator_namespace: &str,
 ) -> SupportBundle {
     let mut bundle = SupportBundle::default();
     let target = invocation.object_ref(cluster);
@@ -37,14 +38,14 @@ pub(super) async fn collect_bundle(
     for pod in &pods {
         let instance = object_name(pod);
         let container = mysqld_container(invocation, &instance);
-        collect_logs(backend, &mut bundle, (pod, container), |_| true).await;
+        collect_logs(backend, &mut bundle, pod, container, |_| true).await;
         collect_metrics(backend, &mut bundle, container, |_| true).await;
     }
     collect_operator_logs_and_metrics(
         backend,
         &mut bundle,
         target,
-        (&operators, operator_namespace),
+        &operators, operator_namespace,
     )
     .await;
     bundle
@@ -150,9 +151,9 @@ async fn collect_explanation(
     target: NamespacedName<'_>,
     operator_namespace: &str,
 ) {
-    let response = explain::query_operator(backend, target, operator_namespace).await;
-    if let Some(response) = bundle.ok_or_record_missing("explain.txt", response) {
-        bundle.add_text("explain.txt", redact::redact_text(&response.text));
+    let response = explain::query_text(backend, target, operator_namespace).await;
+    if let Some(text) = bundle.ok_or_record_missing("explain.txt", response) {
+        bundle.add_text("explain.txt", redact::redact_text(&text));
     }
 }
 
@@ -182,7 +183,8 @@ fn mounted_secrets(pods: &[Value]) -> Value {
 async fn collect_logs(
     backend: &impl Backend,
     bundle: &mut SupportBundle,
-    (pod, container): (&Value, ContainerRef<'_>),
+    pod: &Value,
+    container: ContainerRef<'_>,
     include: impl Fn(&LogLine) -> bool,
 ) {
     let was_restarted = restart_count(pod, container.name) > 0;
@@ -242,7 +244,8 @@ async fn collect_operator_logs_and_metrics(
     backend: &impl Backend,
     bundle: &mut SupportBundle,
     target: NamespacedName<'_>,
-    (pods, operator_namespace): (&[Value], &str),
+    pods: &[Value],
+    operator_namespace: &str,
 ) {
     for pod in pods {
         let container = ContainerRef {
@@ -251,7 +254,7 @@ async fn collect_operator_logs_and_metrics(
             name: explain::OPERATOR_CONTAINER,
         };
         let is_about = |line: &LogLine| line.matches_cluster(target.namespace, target.name);
-        collect_logs(backend, bundle, (pod, container), is_about).await;
+        collect_logs(backend, bundle, pod, container, is_about).await;
         let labels = [("cluster", target.name), ("namespace", target.namespace)];
         let labels = labels.map(|(label, value)| {
             let prefix = format!("{label}=\"");

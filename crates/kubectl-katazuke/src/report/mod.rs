@@ -52,26 +52,28 @@ struct MissingFile<'a> {
 }
 
 pub(crate) async fn run(
-    asked: &Invocation<'_>,
-    world: &impl Backend,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
-    (cluster, to, operator_namespace): (&str, Option<&str>, &str),
+    cluster: &str,
+    to: Option<&str>,
+    operator_namespace: &str,
 ) -> Result<ExitStatus, PluginError> {
-    let of = asked.object_ref(cluster);
+    let target = invocation.object_ref(cluster);
     // Read untyped, so that a resource that fails to deserialize can still be reported.
-    let resources = world
-        .list_objects(ResourceKind::Cluster, of.namespace, "")
+    let resources = backend
+        .list_objects(ResourceKind::Cluster, target.namespace, "")
         .await?;
     if !resources
         .iter()
         .any(|resource| crate::logs::object_name(resource) == cluster)
     {
-        let namespace = of.namespace;
+        let namespace = target.namespace;
         return Err(PluginError::not_found(format!(
             "MySQLCluster {cluster} not found in namespace {namespace}"
         )));
     }
-    let mut bundle = collect::collect_bundle(asked, world, (cluster, operator_namespace)).await;
+    let mut bundle = collect::collect_bundle(invocation, backend, cluster, operator_namespace).await;
     let contents = format_contents(&bundle);
     bundle
         .files
@@ -80,8 +82,8 @@ pub(crate) async fn run(
     let file = to.map_or_else(|| format!("{folder}.tar.gz"), str::to_owned);
     let packed = create_tarball(&folder, &bundle.files)
         .map_err(|error| PluginError::failed(format!("failed to create {file}: {error}")))?;
-    world.create_file(&file, &packed)?;
-    if asked.is_json() {
+    backend.create_file(&file, &packed)?;
+    if invocation.is_json() {
         print_json(out, &summarize_bundle(&file, &bundle)).await?;
     } else {
         print_text(out, &format!("{file}\n\n{contents}")).await?;

@@ -52,6 +52,10 @@ pub(crate) struct FakeBackend {
     pub(crate) files: RefCell<Vec<(String, Vec<u8>)>>,
     /// An event with a secret in its note. If set, the logs also contain secrets.
     pub(crate) event_with_secret: Option<Event>,
+    /// The operator rejects `explain -o json`, as the released ones do.
+    pub(crate) operator_lacks_json: bool,
+    /// The flags of each `katazuke explain` call.
+    pub(crate) explain_flags: RefCell<Vec<String>>,
 }
 
 impl Backend for FakeBackend {
@@ -139,9 +143,14 @@ impl Backend for FakeBackend {
         stdout: &mut (dyn AsyncWrite + Unpin),
     ) -> Result<ExecResult, PluginError> {
         let (rows, ended) = match (command, stdin) {
-            (["/usr/bin/katazuke", "explain", "db", cluster], ExecInput::Closed) => {
+            (["/usr/bin/katazuke", "explain", "db", cluster, flags @ ..], ExecInput::Closed) => {
                 assert_eq!((container.pod, container.name), ("operator-a", "operator"));
-                fake_explain(cluster)
+                self.explain_flags.borrow_mut().push(flags.join(" "));
+                match flags {
+                    [] => fake_explain(cluster, "txt"),
+                    ["-o", "json"] if !self.operator_lacks_json => fake_explain(cluster, "json"),
+                    _ => exec_failure(2, "error: unexpected argument found"),
+                }
             }
             (
                 [AGENT_BINARY, "agent", "mysql", "--admin", "--", ..],
@@ -356,8 +365,8 @@ fn exec_failure(code: u8, message: impl Into<String>) -> ExecOutput {
     (Vec::new(), ExecResult { code, stderr })
 }
 
-fn fake_explain(cluster: &str) -> ExecOutput {
-    match std::fs::read(fixture_path(&format!("{cluster}-explained.txt"))) {
+fn fake_explain(cluster: &str, extension: &str) -> ExecOutput {
+    match std::fs::read(fixture_path(&format!("{cluster}-explained.{extension}"))) {
         Ok(loaded) => exec_success(loaded),
         Err(_) => exec_failure(
             1,

@@ -1,5 +1,6 @@
 //! `katazuke explain`: the observed state, judgement and plan of a cluster's last pass. The output
-//! is a scenario file, so a bug report can be replayed as a test.
+//! is a scenario file, so a bug report can be replayed as a test. `-o json` prints the part
+//! that the kubectl plugin shows.
 //!
 //! It can include MySQL error messages that quote user data. It is therefore served on the Pod's
 //! loopback interface, which requires exec permission.
@@ -11,13 +12,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use axum::Router;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
-use axum::response::IntoResponse;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use k8s_openapi::jiff::Timestamp;
 use katazuke_core::conditions::Condition;
-use katazuke_core::{Judgement, Observed, Plan, Situation, notation};
+use katazuke_core::observed::{
+    Agent, ClientAccess, Mysqld, ReceiverState, Role, Server, SourceState, Volume,
+};
+use katazuke_core::storage::disk_space::DiskSpace;
+use katazuke_core::{Instance, Judgement, Member, Observed, Plan, Seen, Situation, notation};
 use leader::process::{self, ProcessError};
+use wire::explanation::{self, Explanation};
 
 use crate::context::Context;
 use crate::k8s::cache::ClusterKey;
@@ -32,20 +38,15 @@ pub struct PassExplanations(Mutex<BTreeMap<ClusterKey, PassExplanation>>);
 /// The input and decisions of one pass.
 #[derive(Debug)]
 pub struct PassExplanation {
-    /// The time of the pass.
     pub at: Timestamp,
-    /// The observed state.
     pub observed: Observed,
-    /// The diagnosed situation.
     pub judgement: Judgement,
-    /// The planned actions.
     pub plan: Plan,
     /// The abnormal conditions reported by the resources task.
     pub abnormal_conditions: Vec<Condition>,
 }
 
 impl PassExplanations {
-    /// Stores the latest pass of a cluster.
     pub fn store(&self, key: &ClusterKey, explanation: PassExplanation) {
         self.lock().insert(key.clone(), explanation);
     }
@@ -61,29 +62,68 @@ impl PassExplanations {
         Some(all.get(key)?.judgement.situation)
     }
 
-    /// Renders the last pass as a scenario file. The kubectl plugin parses the first line, so its
-    /// wording must not change.
+    /// Renders the last pass as a scenario file.
     pub fn render(&self, key: &ClusterKey) -> Option<String> {
+        self.render_as(key, OutputFormat::Text)
+    }
+
+    pub fn render_as(&self, key: &ClusterKey, format: OutputFormat) -> Option<String> {
         let all = self.lock();
-        let PassExplanation {
-            at,
-            observed,
-            judgement,
-            plan,
-            abnormal_conditions,
-        } = all.get(key)?;
-        let situation = judgement.situation;
-        let reason = &judgement.why;
-        let snapshot = notation::format_snapshot(observed);
-        let plan = notation::format_plan(&observed.cluster, plan);
-        let abnormal_conditions: String = abnormal_conditions.iter().map(condition_line).collect();
-        Some(format!(
-            "# {key} as it was seen at {at:.3}\n{snapshot}---\n{situation}: {reason}\n{plan}{abnormal_conditions}"
-        ))
+        let pass = all.get(key)?;
+        Some(match format {
+            OutputFormat::Text => pass.to_text(key),
+            OutputFormat::Json => format!("{:#}\n", serde_json::json!(pass.to_wire())),
+        })
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<ClusterKey, PassExplanation>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl PassExplanation {
+    /// Released kubectl plugins parse the first line, so its wording must not change.
+    fn to_text(&self, key: &ClusterKey) -> String {
+        let at = self.at;
+        let snapshot = notation::format_snapshot(&self.observed);
+        let situation = self.judgement.situation;
+        let reason = &self.judgement.why;
+        let next = self.format_next();
+        format!("# {key} as it was seen at {at:.3}\n{snapshot}---\n{situation}: {reason}\n{next}")
+    }
+
+    fn to_wire(&self) -> Explanation {
+        let observed = &self.observed;
+        let record = &observed.record;
+        let member = |member: &Member| explanation::Member {
+            ordinal: member.ordinal.0,
+            server_uuid: format_uuid(member.uuid),
+        };
+        Explanation {
+            observed_at: Some(format!("{:.3}", self.at)),
+            situation: self.judgement.situation.to_string(),
+            reason: self.judgement.why.to_string(),
+            next: self.format_next().trim_end().split_terminator('\n').map(str::to_owned).collect(),
+            record: Some(explanation::Record {
+                version: record.version,
+                epoch: record.epoch,
+                k: record.k,
+                primary: record.primary.as_ref().map(member),
+                ackers: record.ackers.iter().map(member).collect(),
+            }),
+            instances: observed
+                .instances
+                .iter()
+                .map(|(ordinal, instance)| describe_instance(observed.name(*ordinal), instance))
+                .collect(),
+        }
+    }
+
+    /// The plan, followed by the abnormal conditions.
+    fn format_next(&self) -> String {
+        let mut text = notation::format_plan(&self.observed.cluster, &self.plan);
+        text.extend(self.abnormal_conditions.iter().map(condition_line));
+        text
     }
 }
 
@@ -98,6 +138,154 @@ fn condition_line(condition: &Condition) -> String {
     format!("{kind}={status} {reason}: {message}\n")
 }
 
+fn describe_instance(name: String, instance: &Instance) -> explanation::Instance {
+    let server = instance.agent.present().and_then(Agent::server);
+    let replication = server.and_then(|server| server.replication.as_ref());
+    let role = instance.pod.present().and_then(|pod| pod.role);
+    let role = role.map(|role| match role {
+        Role::Primary => "primary",
+        Role::Promoted => "promoted",
+        Role::Replica => "replica",
+    });
+    let mut states = States::default();
+    states.add_instance(instance);
+    explanation::Instance {
+        name,
+        role: role.map(str::to_owned),
+        server_uuid: server.map(|server| format_uuid(server.uuid)),
+        source_uuid: replication.and_then(|it| it.source).map(format_uuid),
+        lag_seconds: replication.and_then(|it| it.lag_seconds),
+        executed: server
+            .filter(|server| !server.executed.is_empty())
+            .map(|server| notation::format_gtids(&server.executed)),
+        states: states.0,
+    }
+}
+
+/// Abbreviates a UUID that repeats one digit, like [`notation::format_gtids`].
+fn format_uuid(uuid: gtid::Uuid) -> String {
+    let long = uuid.to_string();
+    match long.chars().next() {
+        Some(first) if long.chars().all(|c| c == first || c == '-') => first.to_string(),
+        Some(_) | None => long,
+    }
+}
+
+/// An instance's states, with the keywords and in the order of the text output.
+#[derive(Default)]
+struct States(Vec<explanation::State>);
+
+impl States {
+    fn add_instance(&mut self, instance: &Instance) {
+        match &instance.agent {
+            Seen::Present(agent) => self.add_agent(agent),
+            Seen::Unknown(failure) => match failure.milliseconds {
+                time if time % 1000 == 0 => self.value("silent", format!("{}s", time / 1000)),
+                time => self.value("silent", format!("{time}ms")),
+            },
+            Seen::Absent => self.flag_if(!instance.pod.is_absent(), "noagent"),
+        }
+        match &instance.pod {
+            Seen::Present(pod) => {
+                self.flag_if(pod.deleting, "deleting");
+                self.message("trouble", pod.problem.as_deref());
+            }
+            Seen::Absent if instance.agent.is_absent() => self.flag("nopod"),
+            Seen::Absent => self.flag("podless"),
+            Seen::Unknown(_) => {}
+        }
+        self.flag_if(instance.pvc.is_absent(), "no-claim");
+    }
+
+    fn add_agent(&mut self, agent: &Agent) {
+        match &agent.mysqld {
+            Mysqld::Running(server) => self.add_server(server),
+            Mysqld::Starting => {
+                self.flag("starting");
+                self.add_volume(&agent.volume);
+            }
+            Mysqld::Stopped { message, .. } => {
+                self.add_volume(&agent.volume);
+                self.message("error", message.as_deref());
+            }
+        }
+        if let Some(version) = agent.self_fenced {
+            self.value("self-fenced", version);
+        }
+        self.flag_if(agent.terminating, "terminating");
+        self.message("job", agent.job.as_deref());
+        self.flag_if(agent.disk_space == DiskSpace::Full, "full");
+        self.flag_if(agent.disk_space == DiskSpace::Low, "scarce");
+    }
+
+    fn add_server(&mut self, server: &Server) {
+        match server.access {
+            ClientAccess::Closed => {}
+            ClientAccess::Reads => self.flag("reads"),
+            ClientAccess::Writes => self.flag("writes"),
+            ClientAccess::Opening => self.flag("opening"),
+        }
+        self.flag_if(server.has_waiting_commits, "waiters");
+        if let Some(replication) = &server.replication {
+            match replication.receiver {
+                ReceiverState::Yes => {}
+                ReceiverState::Connecting => self.value("receiver", "connecting"),
+                ReceiverState::No => self.value("receiver", "no"),
+            }
+            self.flag_if(replication.semi_sync_enabled, "acks");
+            self.flag_if(!replication.applier, "applier-off");
+            self.message("receiver-error", replication.receiver_error.as_deref());
+            self.message("applier-error", replication.applier_error.as_deref());
+        }
+        if let Some(link) = &server.source {
+            let state = match link.state {
+                SourceState::Connecting => "connecting",
+                SourceState::Unreachable(_) => "unreachable",
+                SourceState::Stopped(_) => "stopped",
+                SourceState::Diverged(_) => "diverged",
+                SourceState::Following => "following",
+                SourceState::CatchingUp => "catching-up",
+                SourceState::CaughtUp => "caught-up",
+            };
+            self.value("source", state);
+            if link.lag_seconds != 0 {
+                self.value("source-lag", link.lag_seconds);
+            }
+        }
+    }
+
+    fn add_volume(&mut self, volume: &Volume) {
+        match volume {
+            Volume::Locked => self.flag("locked"),
+            Volume::Empty => self.flag("empty"),
+            Volume::PartialInitialize => self.flag("half-initialised"),
+            Volume::PartialClone => self.flag("half-clone"),
+            Volume::Data(data) => {
+                self.value("gated", data.uuid.map(format_uuid).as_deref().unwrap_or("-"));
+            }
+            Volume::Unreadable(error) => self.message("unreadable", Some(error)),
+        }
+    }
+
+    fn flag(&mut self, name: &str) {
+        self.0.push(explanation::State::flag(name));
+    }
+
+    fn flag_if(&mut self, condition: bool, name: &str) {
+        if condition {
+            self.flag(name);
+        }
+    }
+
+    fn value(&mut self, name: &str, value: impl std::fmt::Display) {
+        self.0.push(explanation::State::with_value(name, value));
+    }
+
+    fn message(&mut self, name: &str, message: Option<&str>) {
+        self.0.extend(message.map(|text| explanation::State::with_message(name, text)));
+    }
+}
+
 /// Binds `address` and returns the future that serves the explain and log level endpoints.
 pub async fn serve(
     address: SocketAddr,
@@ -105,28 +293,40 @@ pub async fn serve(
     level: logs::LogLevelHandle,
 ) -> Result<impl Future<Output = ()>, ProcessError> {
     let router = Router::new()
-        .route("/clusters/{namespace}/{name}", get(explain))
+        .route("/clusters/{namespace}/{name}", get(async |context, path| explain(context, path, OutputFormat::Text)))
+        .route("/clusters/{namespace}/{name}/json", get(async |context, path| explain(context, path, OutputFormat::Json)))
         .with_state(context)
         .merge(logs::router(level));
     process::serve(address, router, "explanations").await
 }
 
-async fn explain(
+fn explain(
     State(context): State<Arc<Context>>,
     Path((namespace, name)): Path<(String, String)>,
-) -> impl IntoResponse {
+    format: OutputFormat,
+) -> Response {
     let key = ClusterKey { namespace, name };
     if let Err(error) = context.term.check() {
         let text = format!("this operator Pod is not the leader: {error}\n");
-        return (StatusCode::CONFLICT, text);
+        return (StatusCode::CONFLICT, text).into_response();
     }
-    match context.explanations.render(&key) {
-        Some(text) => (StatusCode::OK, text),
-        None => (
-            StatusCode::NOT_FOUND,
-            format!("MySQLCluster {key} does not exist or this leader has not reconciled it yet\n"),
-        ),
+    let Some(body) = context.explanations.render_as(&key, format) else {
+        let text =
+            format!("MySQLCluster {key} does not exist or this leader has not reconciled it yet\n");
+        return (StatusCode::NOT_FOUND, text).into_response();
+    };
+    match format {
+        OutputFormat::Text => body.into_response(),
+        OutputFormat::Json => ([(header::CONTENT_TYPE, "application/json")], body).into_response(),
     }
+}
+
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+pub enum OutputFormat {
+    /// The whole observation, as a scenario file.
+    Text,
+    /// The situation, next actions, HA record and instance states.
+    Json,
 }
 
 /// Arguments of `katazuke explain`.
@@ -139,6 +339,9 @@ pub struct ExplainArgs {
     /// Address of the operator's explain endpoint in this Pod.
     #[arg(long, default_value = DEFAULT_ADDRESS)]
     address: SocketAddr,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = OutputFormat::Text)]
+    output: OutputFormat,
 }
 
 /// Queries the operator in the same Pod and prints the response.
@@ -156,9 +359,13 @@ async fn fetch_explanation(
         namespace,
         name,
         address,
+        output,
     } = args;
     let stream = tokio::net::TcpStream::connect(address).await?;
-    let path = format!("/clusters/{namespace}/{name}");
+    let path = match output {
+        OutputFormat::Text => format!("/clusters/{namespace}/{name}"),
+        OutputFormat::Json => format!("/clusters/{namespace}/{name}/json"),
+    };
     dial::http1::get(stream, &address.to_string(), &path).await
 }
 
@@ -176,6 +383,50 @@ mod tests {
             reason: "R",
             message: format!("it is {status:?}"),
         }
+    }
+
+    #[test]
+    fn json_has_record_and_instance_states() {
+        let scenario = "record: v=7 e=2 primary=0/a k=1 ackers=1/b watermark=a:1-5\n\
+            shop-0: silent=6500ms trouble=\"Back-off pulling image\"\n\
+            shop-1: running=b executed=a:1-10 reads from=a receiver=no acks lag=3 role=replica";
+        let observed = notation::parse_snapshot(scenario).unwrap();
+        let pass = PassExplanation {
+            at: Timestamp::UNIX_EPOCH,
+            judgement: judge(&observed),
+            observed,
+            plan: Plan::Settled,
+            abnormal_conditions: vec![condition(Some(false))],
+        };
+        let expected = serde_json::json!({
+            "observedAt": "1970-01-01T00:00:00.000Z",
+            "situation": pass.judgement.situation.as_str(),
+            "reason": pass.judgement.why.to_string(),
+            "next": ["settled", "ReferencesResolved=False R: it is Some(false)"],
+            "record": {
+                "version": 7, "epoch": 2, "k": 1,
+                "primary": {"ordinal": 0, "serverUuid": "a"},
+                "ackers": [{"ordinal": 1, "serverUuid": "b"}],
+            },
+            "instances": [
+                {
+                    "name": "shop-0", "role": null, "serverUuid": null, "sourceUuid": null,
+                    "lagSeconds": null, "executed": null,
+                    "states": [
+                        {"name": "silent", "value": "6500ms"},
+                        {"name": "trouble", "message": "Back-off pulling image"},
+                    ],
+                },
+                {
+                    "name": "shop-1", "role": "replica", "serverUuid": "b", "sourceUuid": "a",
+                    "lagSeconds": 3, "executed": "a:1-10",
+                    "states": [
+                        {"name": "reads"}, {"name": "receiver", "value": "no"}, {"name": "acks"},
+                    ],
+                },
+            ],
+        });
+        assert_eq!(serde_json::json!(pass.to_wire()), expected);
     }
 
     #[test]
