@@ -13,8 +13,9 @@ use crate::fence::FenceState::{Fenced, Unfenced};
 use crate::pause::PauseState::{Active, Paused};
 use crate::text::ColorMode;
 use crate::{
-    adopt, backup, compare, credential, delete, explain, fence, game_day, import, logs, mysql, pause, promote,
-    rebuild, report, restart, restore, rolled_back, status, switchover, timeline, topology,
+    adopt, backup, compare, credential, delete, explain, fence, game_day, import, logs, mysql,
+    pause, promote, rebuild, report, restart, restore, rolled_back, status, switchover, timeline,
+    topology,
 };
 
 /// A parsed command line with the settings resolved from the environment.
@@ -50,7 +51,17 @@ pub async fn run(
             cluster,
             operator_namespace,
             check,
-        } => status::run(invocation, backend, out, cluster, operator_namespace, *check).await,
+        } => {
+            status::run(
+                invocation,
+                backend,
+                out,
+                cluster,
+                operator_namespace,
+                *check,
+            )
+            .await
+        }
         Command::RolledBack(args) => rolled_back::run(invocation, backend, out, args).await,
         Command::Switchover { cluster, to, id } => {
             switchover::run(invocation, backend, out, cluster, to.as_deref(), id).await
@@ -73,7 +84,17 @@ pub async fn run(
             cluster,
             to,
             operator_namespace,
-        } => report::run(invocation, backend, out, cluster, to.as_deref(), operator_namespace).await,
+        } => {
+            report::run(
+                invocation,
+                backend,
+                out,
+                cluster,
+                to.as_deref(),
+                operator_namespace,
+            )
+            .await
+        }
         Command::Timeline { cluster } => timeline::run(invocation, backend, out, cluster).await,
         Command::Rebuild {
             cluster,

@@ -71,7 +71,10 @@ pub(crate) async fn run(
 }
 
 fn topology_from_operator(resource: &MySQLCluster, response: ExplainResponse) -> Topology {
-    let ExplainResponse { leader, explanation } = response;
+    let ExplainResponse {
+        leader,
+        explanation,
+    } = response;
     let cluster = resource.name_any();
     let record = explanation.record.as_ref();
     let member_name = |member: &Member| format!("{cluster}-{}", member.ordinal);
@@ -118,10 +121,18 @@ fn format_instance_state(instance: &Instance) -> String {
     if instance.server_uuid.is_some() && !(has("writes") || has("reads") || has("opening")) {
         words.push("closed".to_owned());
     }
-    for State { name, value, message } in &instance.states {
+    for State {
+        name,
+        value,
+        message,
+    } in &instance.states
+    {
         words.push(if let Some(message) = message {
             // One line, spelled as in the output of `explain`.
-            let message = message.replace('"', "'").replace('#', "no. ").replace('\n', " ");
+            let message = message
+                .replace('"', "'")
+                .replace('#', "no. ")
+                .replace('\n', " ");
             format!("{name}=\"{message}\"")
         } else if let Some(value) = value {
             format!("{name}={value}")
@@ -320,7 +331,10 @@ mod tests {
             "closed applier-error=\"row no. 1: 'x'\" newer-state"
         );
         assert_eq!(
-            render(vec![State::flag("writes"), State::with_value("source", "following")]),
+            render(vec![
+                State::flag("writes"),
+                State::with_value("source", "following")
+            ]),
             "standby source=following"
         );
     }

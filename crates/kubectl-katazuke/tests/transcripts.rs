@@ -93,14 +93,24 @@ async fn documented_transcripts_match_output() {
 
 #[tokio::test]
 async fn output_is_the_same_with_an_operator_that_lacks_json() {
-    for arguments in ["status shop", "topology shop", "topology shop -o json", "status till", "topology till"] {
+    for arguments in [
+        "status shop",
+        "topology shop",
+        "topology shop -o json",
+        "status till",
+        "topology till",
+    ] {
         let command = format!("kubectl katazuke {arguments} -n db");
         let current = FakeBackend::default();
         let released = FakeBackend {
             operator_lacks_json: true,
             ..FakeBackend::default()
         };
-        assert_eq!(run_command(&current, &command).await, run_command(&released, &command).await, "{command}");
+        assert_eq!(
+            run_command(&current, &command).await,
+            run_command(&released, &command).await,
+            "{command}"
+        );
         // An error other than the rejected flag, as for `till`, must not cause a second call.
         assert_eq!(current.explain_flags.take(), ["-o json"], "{command}");
         assert_eq!(released.explain_flags.take(), ["-o json", ""], "{command}");

@@ -95,13 +95,21 @@ pub(crate) async fn query_operator(
         let output = exec_explain(backend, target, operator_namespace, &[]).await?;
         let ExplainOutput { leader, stdout, .. } = output.require_success()?;
         let explanation = text_fallback::parse(&stdout);
-        return Ok(ExplainResponse { leader, explanation });
+        return Ok(ExplainResponse {
+            leader,
+            explanation,
+        });
     }
     let ExplainOutput { leader, stdout, .. } = output.require_success()?;
     let explanation = serde_json::from_str(&stdout).map_err(|error| {
-        PluginError::failed(format!("failed to parse the response of operator Pod {leader}: {error}"))
+        PluginError::failed(format!(
+            "failed to parse the response of operator Pod {leader}: {error}"
+        ))
     })?;
-    Ok(ExplainResponse { leader, explanation })
+    Ok(ExplainResponse {
+        leader,
+        explanation,
+    })
 }
 
 /// Runs `katazuke explain` in the leading operator's Pod, with a timeout.
@@ -121,7 +129,11 @@ async fn exec_explain(
         namespace: &operator_namespace,
         name: &manifests::names::operator_lease(shard),
     };
-    let command = [&[OPERATOR_BINARY, "explain", target.namespace, target.name], flags].concat();
+    let command = [
+        &[OPERATOR_BINARY, "explain", target.namespace, target.name],
+        flags,
+    ]
+    .concat();
     match timeout(EXPLAIN_TIMEOUT, exec_in_leader(backend, lease, &command)).await {
         Ok(output) => output,
         Err(_) => Err(PluginError::failed(format!(
@@ -143,6 +155,12 @@ async fn exec_in_leader(
         name: OPERATOR_CONTAINER,
     };
     let mut stdout = Vec::new();
-    let result = backend.exec(container, command, ExecInput::Closed, &mut stdout).await?;
-    Ok(ExplainOutput { leader, result, stdout: String::from_utf8_lossy(&stdout).into_owned() })
+    let result = backend
+        .exec(container, command, ExecInput::Closed, &mut stdout)
+        .await?;
+    Ok(ExplainOutput {
+        leader,
+        result,
+        stdout: String::from_utf8_lossy(&stdout).into_owned(),
+    })
 }

@@ -29,16 +29,7 @@ pub(crate) async fn run(
             game_day,
             drill,
             seed,
-        } => {
-            run::run(
-                invocation,
-                backend,
-                out,
-                game_day,
-                drill.as_deref(), *seed,
-            )
-            .await
-        }
+        } => run::run(invocation, backend, out, game_day, drill.as_deref(), *seed).await,
         GameDayCommand::Stop { name } => stop::run(invocation, backend, out, name.as_deref()).await,
         GameDayCommand::Report { name } => report::run(invocation, backend, out, name).await,
         GameDayCommand::Allow {

@@ -21,7 +21,10 @@ pub(super) async fn run(
         .iter()
         .filter(|run| name.is_none_or(|name| matches_name(run, name)));
     let (active, finished): (Vec<_>, Vec<_>) = matching.partition(|run| is_active(run));
-    if let Some(name) = name && active.is_empty() && finished.is_empty() {
+    if let Some(name) = name
+        && active.is_empty()
+        && finished.is_empty()
+    {
         return Err(PluginError::not_found(format!(
             "no GameDayRun in namespace {namespace} is named {name} or belongs to GameDay \
              {name}"

@@ -41,13 +41,8 @@ pub(super) async fn collect_bundle(
         collect_logs(backend, &mut bundle, pod, container, |_| true).await;
         collect_metrics(backend, &mut bundle, container, |_| true).await;
     }
-    collect_operator_logs_and_metrics(
-        backend,
-        &mut bundle,
-        target,
-        &operators, operator_namespace,
-    )
-    .await;
+    collect_operator_logs_and_metrics(backend, &mut bundle, target, &operators, operator_namespace)
+        .await;
     bundle
 }
 

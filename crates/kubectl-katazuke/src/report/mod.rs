@@ -73,7 +73,8 @@ pub(crate) async fn run(
             "MySQLCluster {cluster} not found in namespace {namespace}"
         )));
     }
-    let mut bundle = collect::collect_bundle(invocation, backend, cluster, operator_namespace).await;
+    let mut bundle =
+        collect::collect_bundle(invocation, backend, cluster, operator_namespace).await;
     let contents = format_contents(&bundle);
     bundle
         .files

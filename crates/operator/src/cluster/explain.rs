@@ -102,8 +102,13 @@ impl PassExplanation {
         Explanation {
             observed_at: Some(format!("{:.3}", self.at)),
             situation: self.judgement.situation.to_string(),
-            reason: self.judgement.why.to_string(),
-            next: self.format_next().trim_end().split_terminator('\n').map(str::to_owned).collect(),
+            reason: self.judgement.why.clone(),
+            next: self
+                .format_next()
+                .trim_end()
+                .split_terminator('\n')
+                .map(str::to_owned)
+                .collect(),
             record: Some(explanation::Record {
                 version: record.version,
                 epoch: record.epoch,
@@ -261,7 +266,10 @@ impl States {
             Volume::PartialInitialize => self.flag("half-initialised"),
             Volume::PartialClone => self.flag("half-clone"),
             Volume::Data(data) => {
-                self.value("gated", data.uuid.map(format_uuid).as_deref().unwrap_or("-"));
+                self.value(
+                    "gated",
+                    data.uuid.map(format_uuid).as_deref().unwrap_or("-"),
+                );
             }
             Volume::Unreadable(error) => self.message("unreadable", Some(error)),
         }
@@ -282,7 +290,8 @@ impl States {
     }
 
     fn message(&mut self, name: &str, message: Option<&str>) {
-        self.0.extend(message.map(|text| explanation::State::with_message(name, text)));
+        self.0
+            .extend(message.map(|text| explanation::State::with_message(name, text)));
     }
 }
 
@@ -293,8 +302,14 @@ pub async fn serve(
     level: logs::LogLevelHandle,
 ) -> Result<impl Future<Output = ()>, ProcessError> {
     let router = Router::new()
-        .route("/clusters/{namespace}/{name}", get(async |context, path| explain(context, path, OutputFormat::Text)))
-        .route("/clusters/{namespace}/{name}/json", get(async |context, path| explain(context, path, OutputFormat::Json)))
+        .route(
+            "/clusters/{namespace}/{name}",
+            get(async |context, path| explain(context, path, OutputFormat::Text)),
+        )
+        .route(
+            "/clusters/{namespace}/{name}/json",
+            get(async |context, path| explain(context, path, OutputFormat::Json)),
+        )
         .with_state(context)
         .merge(logs::router(level));
     process::serve(address, router, "explanations").await
@@ -401,7 +416,7 @@ mod tests {
         let expected = serde_json::json!({
             "observedAt": "1970-01-01T00:00:00.000Z",
             "situation": pass.judgement.situation.as_str(),
-            "reason": pass.judgement.why.to_string(),
+            "reason": pass.judgement.why,
             "next": ["settled", "ReferencesResolved=False R: it is Some(false)"],
             "record": {
                 "version": 7, "epoch": 2, "k": 1,
