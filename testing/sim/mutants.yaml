@@ -35,7 +35,7 @@
       find: let enforced = server.semi_sync == Some(desired) && server.as_of_version >= since;
       put: let enforced = since.0 > 0;
 
-- name: r5-does-not-wait
+- name: member-replaced-without-waiting
   rule: R5 (3)
   what: a semi-sync replica is replaced before k replicas have the whole binlog
   replicas: 3
@@ -51,7 +51,7 @@
       find: (holders >= k || record.ackers.len() < k)
       put: (holders >= k || holders < k)
 
-- name: one-fence-less
+- name: fencing-quorum-too-small
   rule: fo-2
   what: failover fences one semi-sync replica too few
   seeds: 2000
@@ -95,7 +95,7 @@
       find: Some(replication) => self.executed.union(&replication.retrieved),
       put: Some(_) => self.executed.clone(),
 
-- name: new-ackers-lack-something
+- name: incomplete-replica-stays-member
   rule: fo-5
   what: a fenced replica that lacks transactions stays a semi-sync replica after failover
   seeds: 2000
@@ -153,7 +153,7 @@
       find: return all.then(|| Record {
       put: return (all || !record.ackers.is_empty()).then(|| Record {
 
-- name: opened-before-held
+- name: writes-enabled-before-replicated
   rule: section 9
   what: writes are enabled before k semi-sync replicas have all of the primary's transactions
   seeds: 400
@@ -163,7 +163,7 @@
       find: holders >= observed.record.k as usize
       put: holders < usize::MAX
 
-- name: fenced-at-the-present-version
+- name: fenced-before-failover-recorded
   rule: R2
   what: replicas are fenced before the failover is recorded, so a delayed command can reconnect them
   exhaust: [2, 2, 0, 1, 0]
@@ -182,7 +182,7 @@
             return plan(&pretended);
         }
 
-- name: touched-before-recorded
+- name: frozen-before-switchover-recorded
   rule: so-2
   what: the primary is made read-only and receivers are stopped before the switchover is recorded
   exhaust: [0, 1, 0, 1, 1]
@@ -230,7 +230,7 @@
       find: "if replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
       put: "if since.0 > 0 && replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
 
-- name: receivers-not-stopped-in-the-big-world
+- name: receivers-not-stopped-simulated
   rule: so-3
   what: a switchover does not wait for the receiver threads to stop (seeded simulation)
   story: 6
@@ -271,12 +271,12 @@
     - file: testing/sim/src/model_check/commands.rs
       find: |
         AgentCommand::Fence => {
-            if let Some(body) = self.body(at) {
+            if let Some(server) = self.server_mut(at) {
       put: |
         AgentCommand::Fence => {
-            if let Some(body) = self.body(at).filter(|body| body.receiver == ReceiverState::Yes) {
+            if let Some(server) = self.server_mut(at).filter(|server| server.receiver == ReceiverState::Yes) {
 
-- name: one-fence-less-in-the-small-world
+- name: fencing-quorum-too-small-model-checked
   rule: fo-2
   what: failover fences one semi-sync replica too few
   exhaust: [2, 0, 0, 1, 0]
@@ -285,7 +285,7 @@
       find: (k, ackers) => Some(ackers - k + 1),
       put: (k, ackers) => Some(ackers - k),
 
-- name: incarnation-ignored-in-the-small-world
+- name: incarnation-ignored-model-checked
   rule: fo-2
   what: a semi-sync replica that lost its page cache still counts toward a lossless failover
   exhaust: [2, 0, 0, 1, 0]
@@ -323,9 +323,9 @@
   breaks: [I4]
   edits:
     - file: testing/sim/src/agent.rs
-      find: volume.noted.self_fenced = volume.noted.self_fenced.max(version); }
+      find: volume.persisted.self_fenced = volume.persisted.self_fenced.max(version); }
       put: |
-        volume.noted.self_fenced = volume.noted.self_fenced.max(version); }
+        volume.persisted.self_fenced = volume.persisted.self_fenced.max(version); }
         if let Some((server, _)) = self.server_and_data(id) {
             server.k = None;
         }
@@ -399,7 +399,7 @@
       find: "if volume.lock.is_none() {"
       put: "if volume.lock != Some(id) {"
 
-- name: init-file-opens-all-accounts
+- name: startup-unlocks-all-accounts
   rule: section 14
   what: starting mysqld unlocks all replication accounts
   replicas: 3
@@ -408,8 +408,8 @@
   breaks: [I1, I2, I7, I10]
   edits:
     - file: testing/sim/src/background.rs
-      find: server.peers.clone_from(&volume.noted.peers);
-      put: server.peers = (0..9).map(Ordinal).chain(volume.noted.peers.iter().copied()).collect();
+      find: server.peers.clone_from(&volume.persisted.peers);
+      put: server.peers = (0..9).map(Ordinal).chain(volume.persisted.peers.iter().copied()).collect();
 
 - name: attached-with-acks-on
   rule: R3, section 4
@@ -418,17 +418,17 @@
   edits:
     - file: testing/sim/src/model_check/commands.rs
       find: |
-        body.acks_on = false;
-        body.active = false;
-        body.receiver = ReceiverState::Connecting;
-        body.applier = true;
+        server.acks_on = false;
+        server.active = false;
+        server.receiver = ReceiverState::Connecting;
+        server.applier = true;
       put: |
-        body.acks_on = true;
-        body.active = false;
-        body.receiver = ReceiverState::Connecting;
-        body.applier = true;
+        server.acks_on = true;
+        server.active = false;
+        server.receiver = ReceiverState::Connecting;
+        server.applier = true;
 
-- name: relay-logs-purged-by-re-pointing
+- name: source-change-purges-relay-logs
   rule: section 1 (fact 11)
   what: changing the source with both replication threads stopped deletes the relay logs
   replicas: 3
@@ -474,17 +474,17 @@
       find: let errant = server.received(data).subtract(within);
       put: let errant = within.subtract(within);
 
-- name: uuid-kept-after-undoing
+- name: uuid-kept-after-truncation
   rule: section 1 (fact 21)
   what: a server keeps its UUID after binlog truncation
   seeds: 2000
   breaks: [I13]
   edits:
     - file: testing/sim/src/background.rs
-      find: let fresh = is_nameless.then(|| self.fresh_uuid());
-      put: let fresh = is_nameless.then_some(()).and(None);
+      find: let fresh = needs_new_uuid.then(|| self.fresh_uuid());
+      put: let fresh = needs_new_uuid.then_some(()).and(None);
 
-- name: undo-marker-ignored
+- name: rollback-marker-ignored
   rule: section 1, re-2
   what: an interrupted rollback is not resumed
   replicas: 3
@@ -508,13 +508,13 @@
         }
     - file: testing/sim/src/binlog_truncation.rs
       find: |
-        pub(crate) fn is_undone(&self, id: usize) -> bool {
+        pub(crate) fn is_rolling_back(&self, id: usize) -> bool {
             self.volume_of(id)
       put: |
-        pub(crate) fn is_undone(&self, id: usize) -> bool {
+        pub(crate) fn is_rolling_back(&self, id: usize) -> bool {
             id > 1_000_000 && self.volume_of(id)
 
-- name: resumes-without-asking
+- name: resumes-without-peer-quorum
   rule: section 12
   what: without an operator, a primary resumes although too few peers confirm it
   story: 11
@@ -537,27 +537,27 @@
       find: "if let Some(id) = &topology.transition {"
       put: "if let Some(id) = topology.transition.as_ref().filter(|id| id.is_empty()) {"
 
-- name: trim-not-looked-at
+- name: truncation-not-verified
   rule: re-3 (fact 2)
   what: binlog truncation is considered successful without verifying the GTID set
   story: 10
   seeds: 300
   edits:
     - file: testing/sim/src/binlog_truncation.rs
-      find: let good = left.is_empty() && undo.method == RollbackMethod::Truncate;
-      put: let good = undo.method == RollbackMethod::Truncate;
+      find: let good = left.is_empty() && rollback.method == RollbackMethod::Truncate;
+      put: let good = rollback.method == RollbackMethod::Truncate;
 
-- name: trim-keeps-the-name
+- name: rollback-keeps-auto-cnf
   rule: re-2, section 1 (fact 21)
   what: a rollback completes without removing auto.cnf
   seeds: 600
   breaks: [I13]
   edits:
     - file: testing/sim/src/binlog_truncation.rs
-      find: data.nameless = true;
-      put: data.nameless = false;
+      find: data.needs_new_uuid = true;
+      put: data.needs_new_uuid = false;
 
-- name: consent-of-another-epoch
+- name: approval-epoch-ignored
   rule: override
   what: an approval for another epoch is executed
   seeds: 2000
@@ -567,7 +567,7 @@
       find: if *epoch != record.epoch {
       put: if false {
 
-- name: consent-lowers-to-anything
+- name: watermark-below-approved-set
   rule: override
   what: the watermark is lowered below the approved GTID set
   seeds: 2000
@@ -577,7 +577,7 @@
       find: "watermark: kept.clone(),"
       put: "watermark: gtid::GtidSet::new(),"
 
-- name: locked-out-unconfirmed
+- name: account-lock-unconfirmed
   rule: R5 (1), the fence at the source
   what: a semi-sync replica is removed before the primary confirms that its account is locked
   replicas: 3
@@ -596,7 +596,7 @@
       find: "Some(unlocked) if unlocked.contains(&member.ordinal) => {"
       put: "Some(unlocked) if unlocked.contains(&member.ordinal) && since.0 == 0 => {"
 
-- name: former-member-let-in
+- name: former-member-reconnects-with-acks
   rule: R5, section 4
   what: a removed semi-sync replica may reconnect with acknowledgements still enabled
   replicas: 3
@@ -608,7 +608,7 @@
       find: acks_off && (no_data || has_seen_record(observed, ordinal, agent))
       put: acks_off || !acks_off || no_data || has_seen_record(observed, ordinal, agent)
 
-- name: losses-ignored-where-relay-logs-are-fsynced
+- name: loss-counter-ignored-with-fsynced
   rule: section 2 (decision 0007)
   what: with `Fsynced`, a replica whose relay log was truncated at startup still counts toward a lossless failover
   replicas: 3
@@ -621,7 +621,7 @@
       find: if member.retains_acked_data(&agent.incarnation, level) {
       put: if level == DurabilityLevel::Fsynced || member.retains_acked_data(&agent.incarnation, level) {
 
-- name: life-outlives-what-it-lost
+- name: incarnation-kept-after-relay-log-loss
   rule: section 2 (decision 0007)
   what: an agent keeps its incarnation after its relay log was truncated at startup
   replicas: 3

@@ -14,16 +14,13 @@ pub enum Action {
     WriteRecord(Box<Record>),
     /// Send a command to an agent. It carries the HA record's version (R2).
     SendCommand {
-        /// The target instance.
         to: Ordinal,
         /// The expected server UUID; `None` if the instance has no data yet.
         uuid: Option<Uuid>,
-        /// The command to run.
         command: AgentCommand,
     },
     /// Set or remove the role label of a Pod.
     SetRoleLabel {
-        /// The instance to label.
         ordinal: Ordinal,
         /// `None` removes it.
         role: Option<Role>,
@@ -35,15 +32,9 @@ pub enum Action {
         to: Option<Ordinal>,
     },
     /// Create an instance's Pod, and its PVC if that is missing.
-    CreateInstance {
-        /// The instance to create.
-        ordinal: Ordinal,
-        /// Volume generation.
-        generation: u32,
-    },
+    CreateInstance { ordinal: Ordinal, generation: u32 },
     /// Delete a Pod, with its uid as precondition.
     DeletePod {
-        /// The Pod's instance.
         ordinal: Ordinal,
         /// The expected Pod UID.
         uid: String,
@@ -54,20 +45,16 @@ pub enum Action {
     RetainPvc {
         /// The instance that used the PVC.
         ordinal: Ordinal,
-        /// The volume generation.
         generation: u32,
         /// The expected PVC UID.
         uid: String,
         /// The GTIDs on the volume, if known.
         gtids: Option<GtidSet>,
-        /// The reason for retaining the PVC.
         reason: String,
     },
     /// Remove the retention annotations from a PVC that is in use again.
     ReusePvc {
-        /// The instance that uses the PVC.
         ordinal: Ordinal,
-        /// The volume generation.
         generation: u32,
         /// The expected PVC UID.
         uid: String,
@@ -85,7 +72,6 @@ pub enum AgentCommand {
     Clone {
         /// The instance to clone from.
         donor: Ordinal,
-        /// The donor's server UUID.
         donor_uuid: Uuid,
     },
     /// Start mysqld read-only.
@@ -104,10 +90,7 @@ pub enum AgentCommand {
         within: GtidSet,
     },
     /// Enable semi-sync acknowledgements on a replica.
-    Admit {
-        /// The primary's uuid.
-        source_uuid: Uuid,
-    },
+    Admit { source_uuid: Uuid },
     /// Stop the receiver thread and disable acknowledgements.
     Fence,
     /// Kill mysqld and prevent it from resuming under this record version.

@@ -82,7 +82,6 @@ impl DurabilityLevel {
 /// The identity of a server in one incarnation.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Member {
-    /// The instance's ordinal.
     pub ordinal: Ordinal,
     /// The server UUID, which identifies the data.
     pub uuid: Uuid,
@@ -159,9 +158,7 @@ impl TransitionPhase {
 pub struct Transition {
     /// The ID in commands, events and logs. A requested switchover uses the request's ID.
     pub id: String,
-    /// The kind of change.
     pub kind: TransitionType,
-    /// The current step.
     pub step: TransitionPhase,
     /// The version that started this step. Reports from older versions do not count.
     pub since: Version,
@@ -202,7 +199,6 @@ pub struct Bootstrap {
 /// The volume generation of an instance that was rebuilt; 0 where none is listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VolumeGeneration {
-    /// The instance.
     pub ordinal: Ordinal,
     /// Number in `data-<cluster>-<ordinal>-<generation>`.
     pub generation: u32,
@@ -213,7 +209,6 @@ pub struct VolumeGeneration {
 pub struct PendingPvcDeletion {
     /// The instance that used the PVC.
     pub instance: Ordinal,
-    /// The volume generation.
     pub generation: u32,
     /// The PVC's UID.
     pub volume: String,

@@ -90,7 +90,7 @@ fn terminating_primary_switches_over_and_rejoins() {
 }
 
 #[test]
-fn a_requested_switchover_happens_once() {
+fn requested_switchover_happens_once() {
     let mut world = ClusterModel::healthy(3);
     let old = world.primary();
     world.write(5);

@@ -63,8 +63,8 @@ pub fn state(speaker: StateSource, agent: &Agent) -> AgentState {
     }
 }
 
-fn epoch(memory: &StoredRecord) -> u64 {
-    match memory {
+fn epoch(stored: &StoredRecord) -> u64 {
+    match stored {
         StoredRecord::Record {
             topology,
             enforce: _,
@@ -75,11 +75,11 @@ fn epoch(memory: &StoredRecord) -> u64 {
 
 /// Converts the topology that the agent has persisted.
 fn stored_topology(
-    memory: &StoredRecord,
+    stored: &StoredRecord,
     cluster: &str,
     cluster_uid: &str,
 ) -> Option<Box<wire::PersistedTopology>> {
-    let StoredRecord::Record { topology, enforce } = memory else {
+    let StoredRecord::Record { topology, enforce } = stored else {
         return None;
     };
     let member = |member: &Member| wire::TopologyMember {
@@ -153,16 +153,16 @@ fn volume(agent: &Agent) -> wire::VolumeState {
     }
 }
 
-fn rollback(undo: &katazuke_core::observed::RollbackMarker) -> wire::RollbackMarker {
+fn rollback(rollback: &katazuke_core::observed::RollbackMarker) -> wire::RollbackMarker {
     wire::RollbackMarker {
-        uuid: undo.uuid,
-        epoch: undo.epoch.0,
-        kept: undo.kept.clone(),
-        method: match undo.method {
+        uuid: rollback.uuid,
+        epoch: rollback.epoch.0,
+        kept: rollback.kept.clone(),
+        method: match rollback.method {
             RollbackMethod::Truncate => wire::RollbackMethod::Trim,
             RollbackMethod::Reclone => wire::RollbackMethod::Discard,
         },
-        fallback_reason: undo.reason.clone(),
+        fallback_reason: rollback.reason.clone(),
     }
 }
 
@@ -170,7 +170,7 @@ fn binlog_summary(tail: &katazuke_core::observed::BinlogSummary) -> wire::Binlog
     wire::BinlogFileSummary {
         file: String::new(),
         gtids: tail.gtids.clone(),
-        order: tail.order.clone(),
+        request: tail.request.clone(),
         in_use: tail.in_use,
         stopped: tail.stopped,
         unparsable: false,
@@ -275,9 +275,9 @@ pub fn external_command(request: &CommandRequest) -> ExternalCommand {
         peers: peers
             .map(|peer| ordinal(wire::instance_of_peer(peer)))
             .collect(),
-        told: command_topology(request),
+        topology: command_topology(request),
         acknowledge: durability_level(request.acknowledge),
-        directive: agent_command(&request.command),
+        command: agent_command(&request.command),
     }
 }
 
@@ -297,16 +297,16 @@ pub fn outcome(command: &Command, reply: CommandReply) -> CommandOutcome {
 }
 
 /// Extracts the topology from a command.
-fn command_topology(order: &CommandRequest) -> StoredTopology {
-    let topology = order.topology.clone().unwrap();
+fn command_topology(request: &CommandRequest) -> StoredTopology {
+    let topology = request.topology.clone().unwrap();
     let member = |member: wire::TopologyMember| Member {
         ordinal: ordinal(&member.instance),
         uuid: member.uuid,
         incarnation: member.incarnation,
     };
     StoredTopology {
-        version: Version(order.revision.version),
-        epoch: Epoch(order.revision.epoch),
+        version: Version(request.revision.version),
+        epoch: Epoch(request.revision.epoch),
         instances: topology.instances,
         primary: topology.primary.map(member),
         k: topology.k,

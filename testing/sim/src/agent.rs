@@ -19,27 +19,27 @@ use crate::world::{NetworkEndpoint, Simulation};
 #[derive(Debug, Clone)]
 pub(crate) struct ReplyTarget {
     pub(crate) operator: usize,
-    pub(crate) life: u64,
+    pub(crate) operator_run: u64,
     pub(crate) ordinal: Ordinal,
-    pub(crate) act: &'static str,
+    pub(crate) command_name: &'static str,
     pub(crate) version: Version,
 }
 
 /// A command in flight.
 #[derive(Debug, Clone)]
 pub(crate) struct PendingCommand {
-    pub(crate) asked: ReplyTarget,
+    pub(crate) reply_to: ReplyTarget,
     pub(crate) process: usize,
     pub(crate) uuid: Option<Uuid>,
     pub(crate) epoch: Epoch,
-    /// Whose replication accounts are open (section 14).
+    /// The instances whose replication accounts stay unlocked.
     pub(crate) peers: BTreeSet<Ordinal>,
-    /// What the record says at that version.
-    pub(crate) told: StoredTopology,
-    /// What the record of its version says that servers shall enforce.
+    /// The HA record at the command's version.
+    pub(crate) topology: StoredTopology,
+    /// The durability level to enforce.
     pub(crate) acknowledge: DurabilityLevel,
-    pub(crate) directive: AgentCommand,
-    /// Waited for its turn since.
+    pub(crate) command: AgentCommand,
+    /// When the command started to wait for earlier ones.
     pub(crate) since: u64,
 }
 
@@ -47,67 +47,70 @@ pub(crate) struct PendingCommand {
 pub(crate) enum Outcome {
     Done,
     Refused(String),
-    /// Tried and failed; nothing is remembered of it.
+    /// The command failed. Unlike a rejection, the operator does not record this.
     Failed,
-    /// Answered later.
+    /// The reply is deferred.
     Later,
 }
 
 impl Simulation {
-    pub(crate) fn handle_command(&mut self, order: PendingCommand) {
-        let id = order.process;
-        let operator = NetworkEndpoint::Operator(order.asked.operator);
+    pub(crate) fn handle_command(&mut self, pending: PendingCommand) {
+        let id = pending.process;
+        let operator = NetworkEndpoint::Operator(pending.reply_to.operator);
         if self.process(id).is_none()
-            || !self.is_reachable(operator, NetworkEndpoint::Instance(order.asked.ordinal))
+            || !self.is_reachable(
+                operator,
+                NetworkEndpoint::Instance(pending.reply_to.ordinal),
+            )
         {
             return;
         }
-        let jumps = matches!(
-            order.directive,
+        let skips_queue = matches!(
+            pending.command,
             AgentCommand::Fence | AgentCommand::FenceSelf
         );
         let busy = self
             .process(id)
             .and_then(Process::server)
             .is_some_and(|s| s.freezing.is_some() || s.fencing.is_some());
-        if busy && !jumps {
-            if self.now - order.since < 60_000 {
-                self.schedule(100, Event::Command(order));
+        if busy && !skips_queue {
+            if self.now - pending.since < 60_000 {
+                self.schedule(100, Event::Command(pending));
             }
             return;
         }
-        let words = order.directive.name();
-        let version = order.asked.version;
-        if let Err(why) = self.validate_command(&order) {
+        let name = pending.command.name();
+        let version = pending.reply_to.version;
+        if let Err(why) = self.validate_command(&pending) {
             self.trace(|| {
                 format!(
-                    "shop-{} rejected {words} v={version}: {why}",
-                    order.asked.ordinal
+                    "shop-{} rejected {name} v={version}: {why}",
+                    pending.reply_to.ordinal
                 )
             });
-            self.send_rejection(&order.asked, why);
+            self.send_rejection(&pending.reply_to, why);
             return;
         }
-        let outcome = self.execute_command(&order);
+        let outcome = self.execute_command(&pending);
         match outcome {
             Outcome::Done => {
-                self.trace(|| format!("shop-{} ran {words} v={version}", order.asked.ordinal));
+                self.trace(|| format!("shop-{} ran {name} v={version}", pending.reply_to.ordinal));
                 self.mark_applied(id, version);
-                self.send_reply(&order.asked, id);
+                self.send_reply(&pending.reply_to, id);
             }
             Outcome::Refused(why) => {
                 self.counters.increment("commands rejected");
                 self.trace(|| {
                     format!(
-                        "shop-{} rejected {words} v={version}: {why}",
-                        order.asked.ordinal
+                        "shop-{} rejected {name} v={version}: {why}",
+                        pending.reply_to.ordinal
                     )
                 });
-                self.send_rejection(&order.asked, why);
+                self.send_rejection(&pending.reply_to, why);
             }
             Outcome::Failed => {
                 if let Some(outside) = &mut self.external {
-                    outside.store_reply(order.asked.life, CommandReply::Failed);
+                    outside.store_reply(pending.reply_to.operator_run, CommandReply::Failed);
                 }
             }
             Outcome::Later => {}
@@ -115,60 +118,60 @@ impl Simulation {
     }
 
     /// Rejects stale or misaddressed commands and persists the version (R2).
-    fn validate_command(&mut self, order: &PendingCommand) -> Result<(), String> {
-        let id = order.process;
+    fn validate_command(&mut self, pending: &PendingCommand) -> Result<(), String> {
+        let id = pending.process;
         if !self.owns_volume(id) {
             return Err("the volume is locked by another process".to_owned());
         }
-        let version = order.asked.version;
+        let version = pending.reply_to.version;
         let seen = self
             .volume_of(id)
-            .map_or(Version(0), |volume| volume.noted.version);
+            .map_or(Version(0), |volume| volume.persisted.version);
         if version < seen {
             self.counters.increment("stale commands rejected");
             return Err(format!("version {seen} was seen"));
         }
         let ours = self.expected_uuid(id);
-        if ours != order.uuid {
+        if ours != pending.uuid {
             return Err("meant for another server".to_owned());
         }
         if let Some(volume) = self.volume_of_mut(id)
             && version > seen
         {
-            volume.noted.version = version;
-            volume.noted.epoch = order.epoch;
-            volume.noted.told = Some(order.told.clone());
+            volume.persisted.version = version;
+            volume.persisted.epoch = pending.epoch;
+            volume.persisted.topology = Some(pending.topology.clone());
         }
         if let Some(volume) = self.volume_of_mut(id) {
-            volume.noted.peers.clone_from(&order.peers);
-            update_stop_flag(&mut volume.noted.stopped, &order.directive);
-            volume.noted.acknowledge = order.acknowledge;
+            volume.persisted.peers.clone_from(&pending.peers);
+            update_stop_flag(&mut volume.persisted.stopped, &pending.command);
+            volume.persisted.acknowledge = pending.acknowledge;
         }
         Ok(())
     }
 
-    pub(crate) fn send_rejection(&mut self, asked: &ReplyTarget, why: String) {
+    pub(crate) fn send_rejection(&mut self, reply_to: &ReplyTarget, why: String) {
         if !self.is_reachable(
-            NetworkEndpoint::Instance(asked.ordinal),
-            NetworkEndpoint::Operator(asked.operator),
+            NetworkEndpoint::Instance(reply_to.ordinal),
+            NetworkEndpoint::Operator(reply_to.operator),
         ) {
             return;
         }
         let delay = self.network_delay();
         let ReplyTarget {
             operator,
-            life,
+            operator_run,
             ordinal,
-            act,
+            command_name,
             version,
-        } = *asked;
+        } = *reply_to;
         self.schedule(
             delay,
             Event::Refused {
                 operator,
-                life,
+                operator_run,
                 ordinal,
-                act,
+                command_name,
                 version,
                 why,
             },
@@ -178,7 +181,7 @@ impl Simulation {
     /// Marks later state reports as taken after the command of this version.
     pub(crate) fn mark_applied(&mut self, id: usize, version: Version) {
         if let Some(process) = self.process_mut(id) {
-            process.obeyed = process.obeyed.max(version);
+            process.applied_version = process.applied_version.max(version);
         }
         self.refresh_state(id);
     }
@@ -189,37 +192,37 @@ impl Simulation {
             return;
         }
         let now = self.now;
-        let Some(obeyed) = self.process(id).map(|process| process.obeyed) else {
+        let Some(applied_version) = self.process(id).map(|process| process.applied_version) else {
             return;
         };
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
-        let told = mysqld::query_state(server, data, obeyed);
+        let state = mysqld::query_state(server, data, applied_version);
         let Some(process) = self.process_mut(id) else {
             return;
         };
         process.round += 1;
         process.published = process.round;
-        process.said = ObservedMysqld::Running(told);
+        process.reported = ObservedMysqld::Running(state);
         process.answered = now;
     }
 
-    pub(crate) fn send_reply(&mut self, asked: &ReplyTarget, id: usize) {
+    pub(crate) fn send_reply(&mut self, reply_to: &ReplyTarget, id: usize) {
         let Some(agent) = self.agent_state(id) else {
             return;
         };
         if !self.is_reachable(
-            NetworkEndpoint::Instance(asked.ordinal),
-            NetworkEndpoint::Operator(asked.operator),
+            NetworkEndpoint::Instance(reply_to.ordinal),
+            NetworkEndpoint::Operator(reply_to.operator),
         ) {
             self.counters.increment("responses lost");
             return;
         }
         // As in the real operator, a successful command clears the last rejection.
-        self.operators[asked.operator]
+        self.operators[reply_to.operator]
             .refusals
-            .remove(&asked.ordinal);
+            .remove(&reply_to.ordinal);
         let pod = self
             .process(id)
             .map(|process| process.pod.clone())
@@ -227,15 +230,15 @@ impl Simulation {
         let delay = self.network_delay();
         let ReplyTarget {
             operator,
-            life,
+            operator_run,
             ordinal,
             ..
-        } = *asked;
+        } = *reply_to;
         self.schedule(
             delay,
             Event::Reply {
                 operator,
-                life,
+                operator_run,
                 pod,
                 ordinal,
                 agent: Box::new(agent),
@@ -243,64 +246,103 @@ impl Simulation {
         );
     }
 
-    fn execute_command(&mut self, order: &PendingCommand) -> Outcome {
-        let id = order.process;
-        match &order.directive {
+    /// The simulator's only exhaustive match on commands.
+    fn execute_command(&mut self, pending: &PendingCommand) -> Outcome {
+        let id = pending.process;
+        match &pending.command {
             AgentCommand::Initialize => self.begin_job(id, "Initialise", JobState::Initialize),
             AgentCommand::Clone { donor, donor_uuid } => self.begin_clone(id, *donor, *donor_uuid),
             AgentCommand::Boot => self.boot(id),
-            AgentCommand::Resume => self.resume(order),
+            AgentCommand::Resume => self.resume(pending),
             AgentCommand::RenewUuid => self.renew_uuid(id),
             AgentCommand::FenceSelf => {
-                let version = Some(order.asked.version);
+                let version = Some(pending.reply_to.version);
                 if let Some(volume) = self.volume_of_mut(id) {
-                    volume.noted.self_fenced = volume.noted.self_fenced.max(version);
+                    volume.persisted.self_fenced = volume.persisted.self_fenced.max(version);
                 }
                 self.kill_mysqld(id);
                 Outcome::Done
             }
-            AgentCommand::Stop => {
-                self.begin_freeze(id, AfterFreeze::Shutdown(Some(order.asked.clone())), 5_000)
-            }
+            AgentCommand::Stop => self.begin_freeze(
+                id,
+                AfterFreeze::Shutdown(Some(pending.reply_to.clone())),
+                5_000,
+            ),
             AgentCommand::TruncateBinlog { epoch, kept } => {
-                self.begin_truncation(order, *epoch, kept)
+                self.begin_truncation(pending, *epoch, kept)
             }
             AgentCommand::Discard { epoch: _, kept } => self.discard(id, kept),
-            AgentCommand::Fence => self.fence(order),
+            AgentCommand::Fence => self.fence(pending),
             AgentCommand::DropArchive { .. } => Outcome::Done,
-            AgentCommand::StartReplication { .. }
-            | AgentCommand::Admit { .. }
-            | AgentCommand::CatchUp
-            | AgentCommand::Promote { .. }
-            | AgentCommand::SemiSync { .. }
-            | AgentCommand::Open { .. }
-            | AgentCommand::ServeReads
-            | AgentCommand::OpenReads
-            | AgentCommand::CloseReads
-            | AgentCommand::Freeze { .. }
-            | AgentCommand::DiscardRelayLogs { .. }
-            | AgentCommand::CommitEmpty { .. }
-            | AgentCommand::EnsureApp
-            | AgentCommand::RevertSettings { .. }
-            | AgentCommand::Enforce => {
-                if self.process(id).and_then(Process::server).is_none() {
-                    return Outcome::Refused("mysqld is not running".to_owned());
-                }
-                if self.is_undone(id) {
-                    return Outcome::Refused("mysqld is still starting".to_owned());
-                }
-                if self.is_suspended(id) {
-                    return Outcome::Failed;
-                }
-                if !matches!(order.directive, AgentCommand::Freeze { .. })
-                    && let Some((server, data)) = self.server_and_data(id)
-                {
-                    server.peers.clone_from(&order.peers);
-                    server.set_durability(data, order.acknowledge);
-                }
-                self.execute_sql_command(order)
+            AgentCommand::StartReplication {
+                source,
+                source_uuid,
+                within,
+            } => self.run_sql(pending, |sim| {
+                sim.start_replication(id, *source, *source_uuid, within)
+            }),
+            AgentCommand::Admit { source_uuid } => {
+                self.run_sql(pending, |sim| sim.enable_acks(id, *source_uuid))
+            }
+            AgentCommand::CatchUp => self.run_sql(pending, |sim| sim.start_applier(id)),
+            AgentCommand::Promote { until, k } => {
+                self.run_sql(pending, |sim| sim.promote(id, until, *k))
+            }
+            AgentCommand::SemiSync { k } => self.run_sql(pending, |sim| sim.set_semi_sync(id, *k)),
+            AgentCommand::Open { k } => self.run_sql(pending, |sim| sim.enable_writes(pending, *k)),
+            AgentCommand::OpenReads => self.run_sql(pending, |sim| sim.enable_reads(id)),
+            AgentCommand::ServeReads => {
+                self.run_sql(pending, |sim| sim.set_replica_online(id, true))
+            }
+            AgentCommand::CloseReads => {
+                self.run_sql(pending, |sim| sim.set_replica_online(id, false))
+            }
+            AgentCommand::Freeze {
+                wait_milliseconds, ..
+            } => self.run_sql(pending, |sim| {
+                sim.begin_freeze(
+                    id,
+                    AfterFreeze::Answer(pending.reply_to.clone()),
+                    *wait_milliseconds,
+                )
+            }),
+            AgentCommand::DiscardRelayLogs { kept } => {
+                self.run_sql(pending, |sim| sim.discard_relay_logs(id, kept))
+            }
+            AgentCommand::CommitEmpty { gtids } => {
+                self.run_sql(pending, |sim| sim.commit_empty(id, gtids))
+            }
+            AgentCommand::EnsureApp => self.run_sql(pending, |sim| sim.ensure_app_account(id)),
+            AgentCommand::Enforce | AgentCommand::RevertSettings { .. } => {
+                self.run_sql(pending, |_| Outcome::Done)
             }
         }
+    }
+
+    /// Runs a command that needs a responsive mysqld, after applying the account list and the
+    /// durability level that it carries.
+    fn run_sql(
+        &mut self,
+        pending: &PendingCommand,
+        run: impl FnOnce(&mut Self) -> Outcome,
+    ) -> Outcome {
+        let id = pending.process;
+        if self.process(id).and_then(Process::server).is_none() {
+            return Outcome::Refused("mysqld is not running".to_owned());
+        }
+        if self.is_rolling_back(id) {
+            return Outcome::Refused("mysqld is still starting".to_owned());
+        }
+        if self.is_suspended(id) {
+            return Outcome::Failed;
+        }
+        if !matches!(pending.command, AgentCommand::Freeze { .. })
+            && let Some((server, data)) = self.server_and_data(id)
+        {
+            server.peers.clone_from(&pending.peers);
+            server.set_durability(data, pending.acknowledge);
+        }
+        run(self)
     }
 
     pub(crate) fn require_idle(&self, id: usize) -> Result<(), Outcome> {
@@ -387,7 +429,7 @@ impl Simulation {
         if !self.has_data(id) {
             return Outcome::Refused("no data".to_owned());
         }
-        if self.is_undone(id) {
+        if self.is_rolling_back(id) {
             return Outcome::Refused("a rollback is in progress".to_owned());
         }
         self.start_mysqld(id);
@@ -406,21 +448,21 @@ impl Simulation {
     pub(crate) fn is_self_fenced(&self, id: usize, version: Version) -> bool {
         let fence = self
             .volume_of(id)
-            .and_then(|volume| volume.noted.self_fenced);
+            .and_then(|volume| volume.persisted.self_fenced);
         fence.is_some_and(|fenced| fenced >= version)
     }
 
-    fn resume(&mut self, order: &PendingCommand) -> Outcome {
-        if self.is_self_fenced(order.process, order.asked.version) {
+    fn resume(&mut self, pending: &PendingCommand) -> Outcome {
+        if self.is_self_fenced(pending.process, pending.reply_to.version) {
             return Outcome::Refused("the instance is self-fenced".to_owned());
         }
-        self.boot(order.process)
+        self.boot(pending.process)
     }
 
-    fn fence(&mut self, order: &PendingCommand) -> Outcome {
-        let id = order.process;
+    fn fence(&mut self, pending: &PendingCommand) -> Outcome {
+        let id = pending.process;
         if self.is_suspended(id) {
-            // Its own bound: SIGKILL, a fresh boot acknowledges nothing.
+            // The fence times out and kills mysqld, which restarts with its receiver stopped.
             self.kill_mysqld(id);
             return Outcome::Done;
         }
@@ -432,8 +474,8 @@ impl Simulation {
             return Outcome::Done;
         };
         let run = server.run;
-        // STOP REPLICA takes its time; until then it receives and acknowledges.
-        if server.fencing.replace(order.asked.clone()).is_none() {
+        // The replica keeps receiving and acknowledging until STOP REPLICA returns.
+        if server.fencing.replace(pending.reply_to.clone()).is_none() {
             self.schedule(time, Event::DeferredStep(id, DeferredStep::Fenced { run }));
         }
         Outcome::Later
@@ -452,7 +494,7 @@ impl Simulation {
         self.renew_incarnation(id);
         if let Some(volume) = self.volume_of_mut(id) {
             volume.content = VolumeContent::Empty;
-            volume.undo = None;
+            volume.rollback = None;
         }
         self.counters.increment("rejoined by re-clone (Discard)");
         self.kill_mysqld(id);

@@ -32,8 +32,10 @@ impl Simulation {
             let gtids = gtids.clone();
             self.approved_discards = self.approved_discards.union(&gtids);
         }
-        self.api.consents.retain(|former| former.kind != offer.kind);
-        self.api.consents.push(offer);
+        self.api
+            .approvals
+            .retain(|former| former.kind != offer.kind);
+        self.api.approvals.push(offer);
         true
     }
 
@@ -45,20 +47,26 @@ impl Simulation {
             .iter()
             .filter_map(with_previous_epoch)
             .collect();
-        for consent in stale {
+        for approval in stale {
             self.counters.increment("stale approvals");
-            self.trace(|| format!("STALE APPROVAL {} {}", consent.kind.as_str(), consent.text));
+            self.trace(|| {
+                format!(
+                    "STALE APPROVAL {} {}",
+                    approval.kind.as_str(),
+                    approval.text
+                )
+            });
             self.api
-                .consents
-                .retain(|former| former.kind != consent.kind);
-            self.api.consents.push(consent);
+                .approvals
+                .retain(|former| former.kind != approval.kind);
+            self.api.approvals.push(approval);
         }
     }
 
     /// Considers approving during the fault phase, in situations that may need an administrator.
     pub(crate) fn review_offers(&mut self) {
         let situation = self.last.as_ref().map(|last| last.situation);
-        let hopeless = match situation {
+        let needs_approval = match situation {
             Some(
                 Situation::AckedDataMissing
                 | Situation::AckedDataUncertain
@@ -67,12 +75,12 @@ impl Simulation {
             ) => true,
             Some(_) | None => false,
         };
-        match hopeless && self.rng.bool() {
+        match needs_approval && self.rng.bool() {
             true => {
                 self.submit_stale_approvals();
                 self.schedule(3_000, Event::Fault(Fault::Approve));
             }
-            false if hopeless => {
+            false if needs_approval => {
                 self.approve_first_offer();
             }
             false => {}
@@ -83,7 +91,7 @@ impl Simulation {
     /// matches its epoch, instance and GTID set.
     pub(crate) fn approved_loss(&self, now: &Record, next: &Record) -> Option<GtidSet> {
         let primary = next.primary.as_ref()?;
-        let named = |consent: &&Approval| match &consent.action {
+        let named = |approval: &&Approval| match &approval.action {
             Ok(ApprovedAction::Promote {
                 epoch,
                 instance,
@@ -103,7 +111,7 @@ impl Simulation {
             | Err(_) => false,
         };
         self.api
-            .consents
+            .approvals
             .iter()
             .find(named)
             .map(|_| self.client_visible_gtids().subtract(&next.watermark))

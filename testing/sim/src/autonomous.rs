@@ -21,7 +21,7 @@ const PEER_TIMEOUT_MS: u64 = 1_000;
 /// A timer or message of the autonomous resume protocol.
 #[derive(Debug, Clone)]
 pub(crate) enum PeerEvent {
-    /// No operator?
+    /// The periodic check for a connected operator.
     Check(usize),
     StatusRequest {
         from: usize,
@@ -34,7 +34,7 @@ pub(crate) enum PeerEvent {
         from: Ordinal,
         peer: Box<PeerReport>,
     },
-    /// Everybody has had the time to answer.
+    /// The peer poll has timed out.
     Timeout { to: usize, number: u64 },
 }
 
@@ -47,8 +47,8 @@ pub(crate) struct PeerPoll {
 }
 
 impl Simulation {
-    pub(crate) fn handle_peer_event(&mut self, asks: PeerEvent) {
-        match asks {
+    pub(crate) fn handle_peer_event(&mut self, peer_event: PeerEvent) {
+        match peer_event {
             PeerEvent::Check(process) => self.check_autonomy(process),
             PeerEvent::StatusRequest { from, number, to } => {
                 self.handle_peer_request(from, number, to);
@@ -74,11 +74,11 @@ impl Simulation {
         };
         let here = NetworkEndpoint::Instance(process.ordinal);
         let there = NetworkEndpoint::Operator(leader);
-        let dialled = self.operators[leader]
+        let is_connected = self.operators[leader]
             .pods
             .get(&process.ordinal)
             .is_some_and(|pod| pod.uid == process.pod);
-        dialled
+        is_connected
             && self.is_operator_running(leader)
             && self.is_reachable(here, there)
             && self.is_reachable(there, here)
@@ -91,42 +91,44 @@ impl Simulation {
         }
         self.schedule(CHECK_INTERVAL_MS, Event::Peer(PeerEvent::Check(id)));
         let now = self.now;
-        let followed = self.is_operator_connected(id);
+        let subscribed_at = self.is_operator_connected(id);
         let Some(process) = self.process_mut(id) else {
             return;
         };
-        if followed {
-            process.followed = now;
-            process.questions = None;
+        if subscribed_at {
+            process.subscribed_at = now;
+            process.peer_poll = None;
         }
-        if now - process.followed < OPERATOR_TIMEOUT_MILLISECONDS || process.questions.is_some() {
+        if now - process.subscribed_at < OPERATOR_TIMEOUT_MILLISECONDS
+            || process.peer_poll.is_some()
+        {
             return;
         }
-        let Some(me) = self.local_instance(id) else {
+        let Some(local) = self.local_instance(id) else {
             return;
         };
-        let whom = peers_to_query(&me);
-        if whom.is_empty() {
-            let step = decide(&me, &BTreeMap::new());
-            self.run_autonomous_step(id, &me, &step);
+        let peers = peers_to_query(&local);
+        if peers.is_empty() {
+            let step = decide(&local, &BTreeMap::new());
+            self.run_autonomous_step(id, &local, &step);
             return;
         }
         let number = self.next_id();
         if let Some(process) = self.process_mut(id) {
-            process.questions = Some(PeerPoll {
+            process.peer_poll = Some(PeerPoll {
                 number,
-                wanted: whom.len(),
+                wanted: peers.len(),
                 answers: BTreeMap::new(),
             });
         }
-        for to in whom {
+        for to in peers {
             let delay = self.network_delay();
-            let question = PeerEvent::StatusRequest {
+            let request = PeerEvent::StatusRequest {
                 from: id,
                 number,
                 to,
             };
-            self.schedule(delay, Event::Peer(question));
+            self.schedule(delay, Event::Peer(request));
         }
         self.schedule(
             PEER_TIMEOUT_MS,
@@ -135,11 +137,12 @@ impl Simulation {
     }
 
     fn handle_peer_request(&mut self, from: usize, number: u64, to: Ordinal) {
-        let (Some(asker), Some(id)) = (self.process(from).map(|p| p.ordinal), self.process_of(to))
+        let (Some(requester), Some(id)) =
+            (self.process(from).map(|p| p.ordinal), self.process_of(to))
         else {
             return;
         };
-        let here = NetworkEndpoint::Instance(asker);
+        let here = NetworkEndpoint::Instance(requester);
         let there = NetworkEndpoint::Instance(to);
         if !self.is_reachable(here, there) || !self.is_reachable(there, here) {
             return;
@@ -148,33 +151,33 @@ impl Simulation {
             return;
         };
         let delay = self.network_delay();
-        let testimony = PeerEvent::StatusResponse {
+        let response = PeerEvent::StatusResponse {
             to: from,
             number,
             from: to,
             peer: Box::new(peer),
         };
-        self.schedule(delay, Event::Peer(testimony));
+        self.schedule(delay, Event::Peer(response));
     }
 
     fn handle_peer_response(&mut self, to: usize, number: u64, from: Ordinal, peer: PeerReport) {
-        let Some(asker) = self.process(to).map(|process| process.ordinal) else {
+        let Some(requester) = self.process(to).map(|process| process.ordinal) else {
             return;
         };
         if !self.is_reachable(
             NetworkEndpoint::Instance(from),
-            NetworkEndpoint::Instance(asker),
+            NetworkEndpoint::Instance(requester),
         ) {
             return;
         }
-        let asking = self
+        let poll = self
             .process_mut(to)
-            .and_then(|process| process.questions.as_mut());
-        let Some(asking) = asking.filter(|asking| asking.number == number) else {
+            .and_then(|process| process.peer_poll.as_mut());
+        let Some(poll) = poll.filter(|poll| poll.number == number) else {
             return;
         };
-        asking.answers.insert(from, peer);
-        if asking.answers.len() == asking.wanted {
+        poll.answers.insert(from, peer);
+        if poll.answers.len() == poll.wanted {
             self.finish_peer_poll(to, number);
         }
     }
@@ -184,39 +187,39 @@ impl Simulation {
         let Some(process) = self.process_mut(id) else {
             return;
         };
-        let Some(asking) = process.questions.take_if(|asking| asking.number == number) else {
+        let Some(poll) = process.peer_poll.take_if(|poll| poll.number == number) else {
             return;
         };
-        if let Some(me) = self.local_instance(id) {
-            let step = decide(&me, &asking.answers);
-            self.run_autonomous_step(id, &me, &step);
+        if let Some(local) = self.local_instance(id) {
+            let step = decide(&local, &poll.answers);
+            self.run_autonomous_step(id, &local, &step);
         }
     }
 
-    fn run_autonomous_step(&mut self, id: usize, me: &LocalInstance, step: &AutonomousStep) {
-        let (Some(told), true) = (&me.topology, self.owns_volume(id)) else {
+    fn run_autonomous_step(&mut self, id: usize, local: &LocalInstance, step: &AutonomousStep) {
+        let (Some(topology), true) = (&local.topology, self.owns_volume(id)) else {
             return;
         };
-        let primary = told.primary.as_ref().map(|primary| primary.ordinal);
+        let primary = topology.primary.as_ref().map(|primary| primary.ordinal);
         match step {
             AutonomousStep::Idle => {}
             AutonomousStep::Blocked(why) => {
-                if primary == Some(me.ordinal) {
+                if primary == Some(local.ordinal) {
                     self.counters.increment("autonomous resumes declined");
                 }
-                self.trace(|| format!("shop-{} waits without an operator: {why}", me.ordinal));
+                self.trace(|| format!("shop-{} waits without an operator: {why}", local.ordinal));
             }
             AutonomousStep::Boot => {
-                self.trace(|| format!("shop-{} starts mysqld autonomously", me.ordinal));
+                self.trace(|| format!("shop-{} starts mysqld autonomously", local.ordinal));
                 self.boot(id);
             }
             AutonomousStep::SemiSync { k } => {
                 self.set_semi_sync(id, *k);
             }
             AutonomousStep::Open { k } => {
-                self.trace(|| format!("shop-{} enables writes autonomously", me.ordinal));
+                self.trace(|| format!("shop-{} enables writes autonomously", local.ordinal));
                 if matches!(
-                    self.enable_writes_at_version(id, told.version, told.epoch, *k),
+                    self.enable_writes_at_version(id, topology.version, topology.epoch, *k),
                     crate::agent::Outcome::Done
                 ) {
                     self.counters.increment("autonomous resumes");
@@ -231,15 +234,17 @@ impl Simulation {
         let blocked_reason = match (process.terminating, &process.job) {
             (true, _) => Some("its Pod is being deleted".to_owned()),
             (false, Some(job)) => Some(format!("{} is in progress", job.name)),
-            (false, None) if volume.noted.stopped => Some("a command stopped mysqld".to_owned()),
+            (false, None) if volume.persisted.stopped => {
+                Some("a command stopped mysqld".to_owned())
+            }
             (false, None) => None,
         };
         let mysqld = match (&process.mysqld, volume.data()) {
             (_, None) => LocalMysqld::Unusable("its volume is empty".to_owned()),
             (Mysqld::Starting { .. }, Some(_)) => LocalMysqld::Starting,
-            // What was booted says nothing before it was looked at (fact 2).
-            (Mysqld::Running(_), Some(_)) if volume.undo.is_some() => LocalMysqld::Starting,
-            (Mysqld::Gated, Some(_)) if volume.undo.is_some() => {
+            // A server is not reported until its rollback is verified (fact 2).
+            (Mysqld::Running(_), Some(_)) if volume.rollback.is_some() => LocalMysqld::Starting,
+            (Mysqld::Gated, Some(_)) if volume.rollback.is_some() => {
                 LocalMysqld::Unusable("a rollback is in progress".to_owned())
             }
             (Mysqld::Gated, Some(data)) => LocalMysqld::Stopped(LocalDataDir {
@@ -250,20 +255,20 @@ impl Simulation {
                 if server.frozen_until > self.now || server.freezing.is_some() {
                     return None;
                 }
-                let told = mysqld::query_state(server, data, Version(0));
+                let state = mysqld::query_state(server, data, Version(0));
                 LocalMysqld::Running(LocalServer {
                     uuid: data.uuid,
-                    written: told.written(),
+                    written: state.written(),
                     source: data.source.map(|source| source.wanted.to_string()),
-                    access: told.access,
-                    semi_sync: told.semi_sync,
+                    access: state.access,
+                    semi_sync: state.semi_sync,
                 })
             }
         };
         Some(LocalInstance {
             ordinal: process.ordinal,
-            topology: volume.noted.told.clone(),
-            fenced_version: volume.noted.self_fenced,
+            topology: volume.persisted.topology.clone(),
+            fenced_version: volume.persisted.self_fenced,
             blocked_reason,
             mysqld,
         })
@@ -274,12 +279,12 @@ impl Simulation {
         let process = self.process(id).filter(|_| self.owns_volume(id))?;
         let mut peer = PeerReport {
             incarnation: self.incarnation(id),
-            seen_version: self.volume_of(id)?.noted.version,
+            seen_version: self.volume_of(id)?.persisted.version,
             uuid: None,
             received: None,
             replication: None,
         };
-        match (&process.mysqld, &process.said, &process.volume) {
+        match (&process.mysqld, &process.reported, &process.volume) {
             (Mysqld::Running(_), ObservedMysqld::Running(server), _) => {
                 peer.uuid = Some(server.uuid);
                 peer.received = Some(server.received());

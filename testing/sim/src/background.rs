@@ -9,7 +9,7 @@ use crate::event::Event;
 use crate::mysqld::{self, CommitOrigin, Mysqld, Process, Server, SourceConnection};
 use crate::world::{NetworkEndpoint, Simulation};
 
-/// A receiver gives a silent connection up after this long (replica_net_timeout).
+/// `replica_net_timeout`, after which a receiver closes a silent connection.
 const NET_TIMEOUT_MS: u64 = 8_000;
 
 impl Simulation {
@@ -23,10 +23,10 @@ impl Simulation {
         }
         self.mark_mysqld_running(id, run);
         self.check_exclusive_volume(id);
-        let is_undone = self
+        let is_rolling_back = self
             .volume_of(id)
-            .is_some_and(|volume| volume.undo.is_some());
-        let answers = if is_undone {
+            .is_some_and(|volume| volume.rollback.is_some());
+        let answers = if is_rolling_back {
             self.random_between(5, 500)
         } else {
             10
@@ -44,11 +44,13 @@ impl Simulation {
     /// Brings mysqld up without starting the agent's polling.
     pub(crate) fn mark_mysqld_running(&mut self, id: usize, run: u64) {
         let now = self.now;
-        let is_nameless = self.data_of(id).is_some_and(|data| data.nameless);
-        let fresh = is_nameless.then(|| self.fresh_uuid());
+        let needs_new_uuid = self.data_of(id).is_some_and(|data| data.needs_new_uuid);
+        let fresh = needs_new_uuid.then(|| self.fresh_uuid());
         let level = self
             .volume_of(id)
-            .map_or(DurabilityLevel::Fsynced, |volume| volume.noted.acknowledge);
+            .map_or(DurabilityLevel::Fsynced, |volume| {
+                volume.persisted.acknowledge
+            });
         let Some(data) = self
             .volume_of_mut(id)
             .and_then(crate::disk::Volume::data_mut)
@@ -56,17 +58,17 @@ impl Simulation {
             return;
         };
         data.uuid = fresh.unwrap_or(data.uuid);
-        data.nameless = false;
+        data.needs_new_uuid = false;
         let mut server = Server::boot(run, data, now, level);
         if let Some(volume) = self.volume_of(id) {
-            server.peers.clone_from(&volume.noted.peers);
+            server.peers.clone_from(&volume.persisted.peers);
         }
         if let Some(process) = self.process_mut(id) {
             let ordinal = process.ordinal;
             process.mysqld = Mysqld::Running(Box::new(server));
-            process.said = Process::gated_state();
+            process.reported = Process::gated_state();
             process.answered = now;
-            process.asking = None;
+            process.poll_in_progress = None;
             self.trace(|| format!("mysqld of shop-{ordinal} started"));
         }
         self.schedule(20, Event::Replicate { process: id, run });
@@ -109,8 +111,8 @@ impl Simulation {
         let Some(process) = self.process_mut(id) else {
             return;
         };
-        let obeyed = process.obeyed;
-        let asking = process.asking.take();
+        let applied_version = process.applied_version;
+        let poll_in_progress = process.poll_in_progress.take();
         if stage == 0 {
             process.round += 1;
         }
@@ -118,15 +120,18 @@ impl Simulation {
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
-        let asking = match (stage, asking) {
-            (0, _) => Some((round, mysqld::query_variables(server, data, obeyed))),
-            (1, Some((round, mut told))) => {
-                mysqld::query_replica_status(&mut told, server, data);
-                Some((round, told))
+        let poll_in_progress = match (stage, poll_in_progress) {
+            (0, _) => Some((
+                round,
+                mysqld::query_variables(server, data, applied_version),
+            )),
+            (1, Some((round, mut state))) => {
+                mysqld::query_replica_status(&mut state, server, data);
+                Some((round, state))
             }
-            (_, Some((round, mut told))) => {
-                mysqld::query_binlog(&mut told, server, data);
-                Some((round, told))
+            (_, Some((round, mut state))) => {
+                mysqld::query_binlog(&mut state, server, data);
+                Some((round, state))
             }
             (_, None) => None,
         };
@@ -134,13 +139,13 @@ impl Simulation {
             return;
         };
         process.answered = now;
-        match (stage, asking) {
-            (2, Some((round, told))) if round > process.published => {
+        match (stage, poll_in_progress) {
+            (2, Some((round, state))) if round > process.published => {
                 process.published = round;
-                process.said = ObservedMysqld::Running(told);
+                process.reported = ObservedMysqld::Running(state);
             }
             (2, _) => {}
-            (_, asking) => process.asking = asking,
+            (_, poll_in_progress) => process.poll_in_progress = poll_in_progress,
         }
         if stage == 2 {
             self.disable_former_source_semi_sync(id);
@@ -148,7 +153,7 @@ impl Simulation {
         }
     }
 
-    /// Receiver and applier, one small step.
+    /// Advances the receiver and the applier by one step.
     pub(crate) fn replicate(&mut self, id: usize, run: u64) {
         if self.running_server(id, run).is_none() {
             return;
@@ -232,7 +237,7 @@ impl Simulation {
             self.counters.increment("purged at the source");
             return;
         }
-        server.heard = now;
+        server.last_received_at = now;
         if let Some(source) = &mut data.source {
             if source.uuid != Some(uuid) {
                 server.position = katazuke_core::observed::BinlogCoordinates::default();
@@ -258,7 +263,7 @@ impl Simulation {
         let server = self.process(id)?.server()?;
         let ordinal = self.process(id)?.ordinal;
         let connection = server.connection.clone()?;
-        let heard = server.heard;
+        let last_received_at = server.last_received_at;
         let source = self.processes.get(connection.process)?.ordinal;
         // A locked account's dump thread is killed (fact 22).
         let alive = self
@@ -270,7 +275,7 @@ impl Simulation {
             NetworkEndpoint::Instance(ordinal),
         );
         let silent = !arrives || self.is_suspended(connection.process);
-        if (silent && self.now - heard > NET_TIMEOUT_MS) || (!silent && !alive) {
+        if (silent && self.now - last_received_at > NET_TIMEOUT_MS) || (!silent && !alive) {
             self.disconnect_from_source(id);
         }
         (alive && !silent).then_some(connection)
@@ -307,7 +312,7 @@ impl Simulation {
             return;
         };
         let synced = server.fsyncs;
-        server.heard = now;
+        server.last_received_at = now;
         for (index, tx) in (connection.next..).zip(batch) {
             if !crate::disk::contains_gtid(&server.retrieved, tx)
                 && !crate::disk::contains_gtid(&data.logged, tx)
@@ -355,7 +360,7 @@ impl Simulation {
         }
     }
 
-    /// The kernel writes the page cache back now and then.
+    /// The kernel occasionally flushes the page cache.
     fn write_back_page_cache(&mut self, id: usize) {
         if self.rng.u32(0..200) > 0 {
             return;

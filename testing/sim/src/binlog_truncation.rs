@@ -23,30 +23,32 @@ pub(crate) enum TruncationStep {
 
 impl Simulation {
     /// Whether the volume has the marker of an unfinished rollback.
-    pub(crate) fn is_undone(&self, id: usize) -> bool {
+    pub(crate) fn is_rolling_back(&self, id: usize) -> bool {
         self.volume_of(id)
-            .is_some_and(|volume| volume.undo.is_some())
+            .is_some_and(|volume| volume.rollback.is_some())
     }
 
     /// Returns the server UUID that a command must be addressed to.
     pub(crate) fn expected_uuid(&self, id: usize) -> Option<Uuid> {
         let volume = self.volume_of(id)?;
         let data = volume.data()?;
-        let undone = || volume.undo.as_ref().map(|undo| undo.uuid);
-        (!data.nameless).then_some(data.uuid).or_else(undone)
+        let rollback_uuid = || volume.rollback.as_ref().map(|rollback| rollback.uuid);
+        (!data.needs_new_uuid)
+            .then_some(data.uuid)
+            .or_else(rollback_uuid)
     }
 
     pub(crate) fn begin_truncation(
         &mut self,
-        order: &PendingCommand,
+        pending: &PendingCommand,
         epoch: Epoch,
         kept: &GtidSet,
     ) -> Outcome {
-        let id = order.process;
+        let id = pending.process;
         let Some(process) = self.process(id) else {
             return Outcome::Failed;
         };
-        let starts = !matches!(process.mysqld, Mysqld::Gated) && self.is_undone(id);
+        let starts = !matches!(process.mysqld, Mysqld::Gated) && self.is_rolling_back(id);
         if starts || process.job.as_ref().is_some_and(|job| job.name == "Trim") {
             return Outcome::Done;
         }
@@ -62,9 +64,9 @@ impl Simulation {
         let Some(data) = volume.data() else {
             return Outcome::Refused("no data".to_owned());
         };
-        let (step, undo) = match &volume.undo {
-            Some(undo) if undo.method == RollbackMethod::Truncate => {
-                (TruncationStep::Archive, undo.clone())
+        let (step, rollback) = match &volume.rollback {
+            Some(rollback) if rollback.method == RollbackMethod::Truncate => {
+                (TruncationStep::Archive, rollback.clone())
             }
             Some(_) => return Outcome::Refused("the rollback requires a re-clone".to_owned()),
             None if data.received().subtract(kept).is_empty() => return Outcome::Done,
@@ -89,17 +91,17 @@ impl Simulation {
                 number,
             });
         }
-        self.schedule_truncation_step(id, number, step, undo, order.asked.version);
+        self.schedule_truncation_step(id, number, step, rollback, pending.reply_to.version);
         Outcome::Done
     }
 
-    /// Mostly at once; a slow disk gives faults their time.
+    /// Usually immediate. A slow disk leaves time for a fault between two steps.
     fn schedule_truncation_step(
         &mut self,
         id: usize,
         number: u64,
         step: TruncationStep,
-        undo: RollbackMarker,
+        rollback: RollbackMarker,
         version: Version,
     ) {
         let time = match self.rng.u32(0..4) {
@@ -108,7 +110,7 @@ impl Simulation {
         };
         let work = JobState::Trim {
             step,
-            undo,
+            rollback,
             version,
         };
         self.schedule(
@@ -125,7 +127,7 @@ impl Simulation {
         &mut self,
         id: usize,
         step: TruncationStep,
-        undo: RollbackMarker,
+        rollback: RollbackMarker,
         version: Version,
     ) {
         let Some(number) = self.process(id).and_then(|p| Some(p.job.as_ref()?.number)) else {
@@ -134,7 +136,7 @@ impl Simulation {
         let next = match step {
             TruncationStep::WriteMarker => {
                 if let Some(volume) = self.volume_of_mut(id) {
-                    volume.undo = Some(undo.clone());
+                    volume.rollback = Some(rollback.clone());
                 }
                 TruncationStep::Archive
             }
@@ -143,17 +145,17 @@ impl Simulation {
                 TruncationStep::RemoveAutoCnf
             }
             TruncationStep::RemoveAutoCnf => {
-                if let Some(data) = self.data_to_roll_back(id, undo.uuid) {
-                    data.nameless = true;
+                if let Some(data) = self.data_to_roll_back(id, rollback.uuid) {
+                    data.needs_new_uuid = true;
                 }
                 TruncationStep::Truncate
             }
             TruncationStep::Truncate => {
                 let data = self.volume_of_mut(id).and_then(Volume::data_mut);
                 let gone = data
-                    .map(|data| data.truncate_binlog(&undo.kept))
+                    .map(|data| data.truncate_binlog(&rollback.kept))
                     .unwrap_or_default();
-                self.check_discard(id, &gone, &undo.kept);
+                self.check_discard(id, &gone, &rollback.kept);
                 TruncationStep::Boot
             }
             TruncationStep::Boot => {
@@ -161,14 +163,14 @@ impl Simulation {
                 self.reread_volume(id);
                 let seen = self
                     .volume_of(id)
-                    .map_or(Version(0), |volume| volume.noted.version);
+                    .map_or(Version(0), |volume| volume.persisted.version);
                 if seen == version {
                     self.start_mysqld(id);
                 }
                 return;
             }
         };
-        self.schedule_truncation_step(id, number, next, undo, version);
+        self.schedule_truncation_step(id, number, next, rollback, version);
     }
 
     /// Removes auto.cnf, so that mysqld generates a new UUID.
@@ -176,7 +178,7 @@ impl Simulation {
         if let Err(outcome) = self.require_idle(id) {
             return outcome;
         }
-        if self.is_undone(id) {
+        if self.is_rolling_back(id) {
             return Outcome::Refused("a rollback is in progress".to_owned());
         }
         let fresh = self.fresh_uuid();
@@ -191,7 +193,7 @@ impl Simulation {
     pub(crate) fn renew_incarnation(&mut self, id: usize) {
         let number = self.next_id();
         if let Some(volume) = self.volume_of_mut(id) {
-            volume.noted.losses += 1;
+            volume.persisted.losses += 1;
         }
         if let Some(process) = self.process_mut(id) {
             process.incarnation = format!("r{number}");
@@ -200,14 +202,14 @@ impl Simulation {
 
     /// Returns the incarnation that the agent reports, including the volume's loss counter.
     pub(crate) fn incarnation(&self, id: usize) -> String {
-        let life = self
+        let operator_run = self
             .process(id)
             .map(|process| process.incarnation.as_str())
             .unwrap_or_default();
         let volume = self.volume_of(id).filter(|_| self.owns_volume(id));
-        match volume.map_or(0, |volume| volume.noted.losses) {
-            0 => life.to_owned(),
-            losses => format!("{life}+{losses}"),
+        match volume.map_or(0, |volume| volume.persisted.losses) {
+            0 => operator_run.to_owned(),
+            losses => format!("{operator_run}+{losses}"),
         }
     }
 
@@ -218,9 +220,9 @@ impl Simulation {
     }
 
     fn reread_volume(&mut self, id: usize) {
-        let said = self.volume_of(id).map(Volume::observed_state);
-        if let (Some(process), Some(said)) = (self.process_mut(id), said) {
-            process.volume = said;
+        let reported = self.volume_of(id).map(Volume::observed_state);
+        if let (Some(process), Some(reported)) = (self.process_mut(id), reported) {
+            process.volume = reported;
         }
     }
 
@@ -229,24 +231,27 @@ impl Simulation {
         if self.is_suspended(id) {
             return true;
         }
-        let Some(undo) = self.volume_of(id).and_then(|volume| volume.undo.clone()) else {
+        let Some(rollback) = self
+            .volume_of(id)
+            .and_then(|volume| volume.rollback.clone())
+        else {
             return true;
         };
         let Some((server, data)) = self.server_and_data(id) else {
             return true;
         };
-        let left = server.executed(data).subtract(&undo.kept);
-        let good = left.is_empty() && undo.method == RollbackMethod::Truncate;
+        let left = server.executed(data).subtract(&rollback.kept);
+        let good = left.is_empty() && rollback.method == RollbackMethod::Truncate;
         let after = (!good).then(|| RollbackMarker {
             method: RollbackMethod::Reclone,
             reason: format!(
                 "the engine had committed {}",
                 Simulation::format_gtids(&left)
             ),
-            ..undo
+            ..rollback
         });
         if let Some(volume) = self.volume_of_mut(id) {
-            volume.undo = after;
+            volume.rollback = after;
         }
         if good {
             self.counters.increment("rejoined by binlog truncation");
@@ -266,11 +271,11 @@ fn check_truncatable(data: &DataDir, kept: &GtidSet) -> Result<(), &'static str>
         return Err("it has no binlog");
     };
     let of_last: Vec<_> = data.log.iter().skip(last.first).collect();
-    let goes = of_last
+    let truncated = of_last
         .iter()
         .skip_while(|tx| crate::disk::contains_gtid(kept, ***tx));
-    let goes = crate::disk::gtid_set(goes.map(|tx| **tx));
-    if goes != tail || !tail.intersect(&data.relay_log_gtids()).is_empty() {
+    let truncated = crate::disk::gtid_set(truncated.map(|tx| **tx));
+    if truncated != tail || !tail.intersect(&data.relay_log_gtids()).is_empty() {
         return Err("the errant transactions are not at the end of the last binlog");
     }
     if last.in_use && !last.stopped {

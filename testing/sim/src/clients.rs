@@ -85,8 +85,8 @@ impl Simulation {
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
-        // Whoever made it go on alone was told what may vanish.
-        if !server.offline && !server.read_only && !server.by_hand {
+        // An administrator who disables semi-sync accepts that reads may be lost.
+        if !server.offline && !server.read_only && !server.semi_sync_overridden {
             let rows = server.executed(data).subtract(&self.no_ops);
             self.read = self.read.union(&rows);
         }

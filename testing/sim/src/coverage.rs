@@ -100,19 +100,19 @@ pub struct EventCounters {
 }
 
 impl EventCounters {
-    pub(crate) fn increment(&mut self, what: &str) {
-        *self.counts.entry(what.to_owned()).or_default() += 1;
+    pub(crate) fn increment(&mut self, name: &str) {
+        *self.counts.entry(name.to_owned()).or_default() += 1;
     }
 
     /// Returns the value of a counter.
-    pub fn get(&self, what: &str) -> u64 {
-        self.counts.get(what).copied().unwrap_or(0)
+    pub fn get(&self, name: &str) -> u64 {
+        self.counts.get(name).copied().unwrap_or(0)
     }
 
     /// Adds the counts of another run.
     pub fn merge(&mut self, other: &EventCounters) {
-        for (what, count) in &other.counts {
-            *self.counts.entry(what.clone()).or_default() += count;
+        for (name, count) in &other.counts {
+            *self.counts.entry(name.clone()).or_default() += count;
         }
     }
 
@@ -120,7 +120,7 @@ impl EventCounters {
     pub fn missing(&self) -> Vec<&'static str> {
         REQUIRED_COUNTERS
             .into_iter()
-            .filter(|what| self.get(what) == 0)
+            .filter(|name| self.get(name) == 0)
             .collect()
     }
 
@@ -128,6 +128,6 @@ impl EventCounters {
     pub fn lines(&self) -> impl Iterator<Item = String> {
         self.counts
             .iter()
-            .map(|(what, count)| format!("{count:>9}  {what}"))
+            .map(|(name, count)| format!("{count:>9}  {name}"))
     }
 }

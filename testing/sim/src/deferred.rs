@@ -10,8 +10,8 @@ impl Simulation {
             return;
         }
         if let Some(volume) = self.volume_of_mut(id) {
-            volume.noted.not_strict.insert(epoch);
-            volume.noted.not_strict.insert(volume.noted.epoch);
+            volume.persisted.not_strict.insert(epoch);
+            volume.persisted.not_strict.insert(volume.persisted.epoch);
         }
     }
 
@@ -22,7 +22,7 @@ impl Simulation {
             return;
         };
         server.k = None;
-        server.by_hand = true;
+        server.semi_sync_overridden = true;
         let serving = server.serving;
         self.release(id);
         if let Some(epoch) = serving {
@@ -36,20 +36,20 @@ impl Simulation {
             return;
         }
         if self.is_suspended(id) {
-            // The agent's own bound: SIGKILL, a fresh boot acknowledges nothing.
+            // The fence times out and kills mysqld, which restarts with its receiver stopped.
             self.kill_mysqld(id);
             return;
         }
         let Some((server, _)) = self.server_and_data(id) else {
             return;
         };
-        let Some(asked) = server.fencing.take() else {
+        let Some(reply_to) = server.fencing.take() else {
             return;
         };
         server.stop_receiver();
         server.acks_on = false;
-        self.trace(|| format!("shop-{} ran Fence v={}", asked.ordinal, asked.version));
-        self.mark_applied(id, asked.version);
-        self.send_reply(&asked, id);
+        self.trace(|| format!("shop-{} ran Fence v={}", reply_to.ordinal, reply_to.version));
+        self.mark_applied(id, reply_to.version);
+        self.send_reply(&reply_to, id);
     }
 }

@@ -14,19 +14,16 @@ use katazuke_core::record::{DurabilityLevel, Epoch, Ordinal, Version};
 /// A GTID: the originating server and the sequence number.
 pub(crate) type TransactionId = (Uuid, u64);
 
-/// Adds one transaction to a set.
 pub(crate) fn insert_gtid(set: &mut GtidSet, tx: TransactionId) {
     if let Some(interval) = Interval::new(tx.1, tx.1) {
         set.insert_interval(tx.0, None, interval);
     }
 }
 
-/// Whether a set holds a transaction.
 pub(crate) fn contains_gtid(set: &GtidSet, tx: TransactionId) -> bool {
     gtid::Gtid::new(tx.0, None, tx.1).is_some_and(|gtid| set.contains_gtid(&gtid))
 }
 
-/// A set of these transactions.
 pub(crate) fn gtid_set(all: impl IntoIterator<Item = TransactionId>) -> GtidSet {
     let mut set = GtidSet::new();
     for tx in all {
@@ -54,9 +51,9 @@ fn intervals(all: impl Iterator<Item = TransactionId>) -> Vec<GtidSet> {
 pub(crate) struct BinlogFile {
     /// Index of its first transaction in the log.
     pub(crate) first: usize,
-    /// A Stop event ends it.
+    /// The file ends with a Stop event.
     pub(crate) stopped: bool,
-    /// Its flag: from its beginning to a clean end, or to the end of a recovery (fact 4).
+    /// The in-use flag, cleared by a clean close or a completed recovery (fact 4).
     pub(crate) in_use: bool,
 }
 
@@ -71,28 +68,28 @@ pub(crate) struct RelayLogEntry {
 #[derive(Debug, Clone)]
 pub(crate) struct DataDir {
     pub(crate) uuid: Uuid,
-    /// Came by clone: executed, and in no binlog here (gtid_purged).
+    /// `gtid_purged`: cloned transactions, which are in no local binlog.
     pub(crate) base: GtidSet,
     /// Logged here, but no longer available to replicas.
     pub(crate) purged: GtidSet,
     /// The binlog, fsynced with every transaction.
     pub(crate) log: Vec<TransactionId>,
     pub(crate) files: Vec<BinlogFile>,
-    /// base and log.
+    /// The union of `base` and `log`.
     pub(crate) logged: GtidSet,
-    /// Relay logs: what is not applied yet.
+    /// The unapplied transactions in the relay logs.
     pub(crate) relay: Vec<RelayLogEntry>,
     /// The configured source.
     pub(crate) source: Option<SourceConfig>,
-    /// auto.cnf is removed: the next boot gives it another uuid (fact 21).
-    pub(crate) nameless: bool,
-    /// While no mysqld runs: in the binlog and not committed in the engine. The
-    /// next recovery commits what of it is still in the last binlog.
+    /// auto.cnf is removed, so the next start generates a new UUID (fact 21).
+    pub(crate) needs_new_uuid: bool,
+    /// While mysqld is stopped, the transactions that are prepared but not committed in InnoDB.
+    /// Recovery commits those that are still in the last binlog.
     pub(crate) prepared: GtidSet,
-    /// Committed in the engine, and cut off the binlog (fact 2).
+    /// Committed in InnoDB, but truncated from the binlog (fact 2).
     pub(crate) engine_only: GtidSet,
-    /// The same after a boot: executed and purged, and no file tells of it.
-    pub(crate) untold: GtidSet,
+    /// The same after a restart: executed and purged, but in no binlog file.
+    pub(crate) unlogged: GtidSet,
 }
 
 /// Replication's configuration; survives a restart.
@@ -100,11 +97,11 @@ pub(crate) struct DataDir {
 pub(crate) struct SourceConfig {
     /// The source instance, regardless of which server currently runs there.
     pub(crate) ordinal: Ordinal,
-    /// Who it was when last attached.
+    /// The source's UUID at the last connection.
     pub(crate) uuid: Option<Uuid>,
-    /// Who was ordered: the agent lets go of anybody else, if it is soon.
+    /// The UUID in the command. For a short time, the agent disconnects from any other server.
     pub(crate) wanted: Uuid,
-    /// When that was ordered.
+    /// When the command was executed.
     pub(crate) ordered: u64,
 }
 
@@ -123,10 +120,10 @@ impl DataDir {
             }],
             relay: Vec::new(),
             source: None,
-            nameless: false,
+            needs_new_uuid: false,
             prepared: GtidSet::new(),
             engine_only: GtidSet::new(),
-            untold: GtidSet::new(),
+            unlogged: GtidSet::new(),
         }
     }
 
@@ -158,7 +155,7 @@ impl DataDir {
         self.prepared = GtidSet::new();
         self.base = self.base.union(&self.engine_only);
         self.logged = self.logged.union(&self.engine_only);
-        self.untold = self.untold.union(&self.engine_only);
+        self.unlogged = self.unlogged.union(&self.engine_only);
         self.engine_only = GtidSet::new();
         if let Some(file) = self.files.last_mut() {
             file.in_use = false;
@@ -175,7 +172,7 @@ impl DataDir {
         insert_gtid(&mut self.logged, tx);
     }
 
-    /// What is left in the binlog without its last `count` transactions.
+    /// The GTIDs in the binlog without its last `count` transactions.
     pub(crate) fn without_last(&self, count: usize) -> GtidSet {
         let kept = self.log.len().saturating_sub(count);
         self.base
@@ -243,8 +240,8 @@ impl DataDir {
 
     pub(crate) fn on_disk(&self) -> DataDirState {
         DataDirState {
-            uuid: (!self.nameless).then_some(self.uuid),
-            binlog: self.logged.subtract(&self.untold),
+            uuid: (!self.needs_new_uuid).then_some(self.uuid),
+            binlog: self.logged.subtract(&self.unlogged),
             relay: self.relay_log_gtids(),
             last_binlogs: self.recent_binlogs(),
             rollback: None,
@@ -267,23 +264,23 @@ pub(crate) struct AgentRecord {
     pub(crate) self_fenced: Option<Version>,
     pub(crate) not_strict: BTreeSet<Epoch>,
     pub(crate) peers: BTreeSet<Ordinal>,
-    /// The record as the order of that version told of it.
-    pub(crate) told: Option<StoredTopology>,
-    /// The last order was to stop.
+    /// The HA record as sent with the command of that version.
+    pub(crate) topology: Option<StoredTopology>,
+    /// A command stopped mysqld.
     pub(crate) stopped: bool,
-    /// What an acknowledgement has to prove.
+    /// The durability level to enforce.
     pub(crate) acknowledge: DurabilityLevel,
-    /// How often something received was lost, not counting what a loss of power takes.
+    /// How often received transactions were lost, excluding power losses.
     pub(crate) losses: u64,
 }
 
 impl AgentRecord {
     /// Returns the agent's copy of the HA record.
     pub(crate) fn stored_topology(&self) -> StoredRecord {
-        self.told
+        self.topology
             .clone()
-            .map_or(StoredRecord::NotReported, |told| StoredRecord::Record {
-                topology: Box::new(told),
+            .map_or(StoredRecord::NotReported, |topology| StoredRecord::Record {
+                topology: Box::new(topology),
                 enforce: self.acknowledge,
             })
     }
@@ -295,9 +292,9 @@ pub(crate) struct Volume {
     /// The process that holds the lock.
     pub(crate) lock: Option<usize>,
     pub(crate) content: VolumeContent,
-    pub(crate) noted: AgentRecord,
-    /// The marker of an undo under way.
-    pub(crate) undo: Option<RollbackMarker>,
+    pub(crate) persisted: AgentRecord,
+    /// The marker of an unfinished rollback.
+    pub(crate) rollback: Option<RollbackMarker>,
 }
 
 impl Volume {
@@ -305,8 +302,8 @@ impl Volume {
         Volume {
             lock: None,
             content: VolumeContent::Empty,
-            noted: AgentRecord::default(),
-            undo: None,
+            persisted: AgentRecord::default(),
+            rollback: None,
         }
     }
 
@@ -329,7 +326,7 @@ impl Volume {
         match &self.content {
             VolumeContent::Empty => ObservedVolume::Empty,
             VolumeContent::Data(data) => ObservedVolume::Data(DataDirState {
-                rollback: self.undo.clone(),
+                rollback: self.rollback.clone(),
                 ..data.on_disk()
             }),
         }
@@ -353,35 +350,17 @@ impl Volume {
 }
 
 /// Tracks whether a command stopped mysqld, in which case only a command may start it.
-pub(crate) fn update_stop_flag(stopped: &mut bool, directive: &AgentCommand) {
-    match directive {
-        AgentCommand::Stop => *stopped = true,
+pub(crate) fn update_stop_flag(stopped: &mut bool, command: &AgentCommand) {
+    if *command == AgentCommand::Stop {
+        *stopped = true;
+    } else if matches!(
+        command,
         AgentCommand::Initialize
-        | AgentCommand::Clone { .. }
-        | AgentCommand::Boot
-        | AgentCommand::Resume
-        | AgentCommand::RenewUuid => {
-            *stopped = false;
-        }
-        AgentCommand::StartReplication { .. }
-        | AgentCommand::Admit { .. }
-        | AgentCommand::Fence
-        | AgentCommand::FenceSelf
-        | AgentCommand::CatchUp
-        | AgentCommand::Promote { .. }
-        | AgentCommand::SemiSync { .. }
-        | AgentCommand::Open { .. }
-        | AgentCommand::ServeReads
-        | AgentCommand::OpenReads
-        | AgentCommand::CloseReads
-        | AgentCommand::Freeze { .. }
-        | AgentCommand::Discard { .. }
-        | AgentCommand::TruncateBinlog { .. }
-        | AgentCommand::DiscardRelayLogs { .. }
-        | AgentCommand::DropArchive { .. }
-        | AgentCommand::CommitEmpty { .. }
-        | AgentCommand::EnsureApp
-        | AgentCommand::RevertSettings { .. }
-        | AgentCommand::Enforce => {}
+            | AgentCommand::Clone { .. }
+            | AgentCommand::Boot
+            | AgentCommand::Resume
+            | AgentCommand::RenewUuid
+    ) {
+        *stopped = false;
     }
 }

@@ -16,12 +16,12 @@ use crate::world::Simulation;
 #[derive(Debug, Clone)]
 pub(crate) enum Event {
     Pass(usize),
-    /// After the record was written.
+    /// A pass immediately after an HA record update.
     PassAtOnce(usize),
     Cache(usize),
     Send {
         operator: usize,
-        life: u64,
+        operator_run: u64,
         action: Action,
         basis: ActionContext,
     },
@@ -33,16 +33,16 @@ pub(crate) enum Event {
     Command(PendingCommand),
     Reply {
         operator: usize,
-        life: u64,
+        operator_run: u64,
         pod: String,
         ordinal: Ordinal,
         agent: Box<Agent>,
     },
     Refused {
         operator: usize,
-        life: u64,
+        operator_run: u64,
         ordinal: Ordinal,
-        act: &'static str,
+        command_name: &'static str,
         version: Version,
         why: String,
     },
@@ -70,7 +70,7 @@ pub(crate) enum Event {
         process: usize,
         run: u64,
     },
-    /// At an agent.
+    /// A command arrives at an agent.
     DeferredStep(usize, DeferredStep),
     Job {
         process: usize,
@@ -96,7 +96,7 @@ pub(crate) enum Event {
     Fault(Fault),
     NodeReturns(Ordinal),
     KillProcess(usize),
-    /// Section 12.
+    /// A step of the autonomous resume protocol.
     Peer(PeerEvent),
 }
 
@@ -105,7 +105,7 @@ pub(crate) enum Event {
 pub(crate) enum DeferredStep {
     /// The receiver of this mysqld has stopped.
     Fenced { run: u64 },
-    /// The agent sees that mysqld has ended, which served in this epoch.
+    /// The agent detects the exit of a mysqld that accepted writes in this epoch.
     RecordExit { epoch: Epoch },
 }
 
@@ -113,17 +113,17 @@ pub(crate) enum DeferredStep {
 #[derive(Debug, Clone)]
 pub(crate) enum JobState {
     Initialize,
-    /// From this process's mysqld.
+    /// A clone from this process's mysqld.
     Clone {
         donor: usize,
         run: u64,
         base: Option<GtidSet>,
         steps: u8,
     },
-    /// The steps of undoing, each on disk before the next.
+    /// A rollback, whose steps are each persisted before the next.
     Trim {
         step: TruncationStep,
-        undo: RollbackMarker,
+        rollback: RollbackMarker,
         version: Version,
     },
 }
@@ -136,36 +136,43 @@ impl Simulation {
             Event::Cache(operator) => self.refresh_cache(operator),
             Event::Send {
                 operator,
-                life,
+                operator_run,
                 action,
                 basis,
             } => {
-                self.send_action(operator, life, action, basis);
+                self.send_action(operator, operator_run, action, basis);
             }
             Event::Act {
                 operator,
                 action,
                 basis,
             } => self.apply_action(operator, action, basis),
-            Event::Command(order) => self.handle_command(order),
+            Event::Command(pending) => self.handle_command(pending),
             Event::Reply {
                 operator,
-                life,
+                operator_run,
                 pod,
                 ordinal,
                 agent,
             } => {
-                self.receive_agent_state(operator, life, &pod, ordinal, *agent);
+                self.receive_agent_state(operator, operator_run, &pod, ordinal, *agent);
             }
             Event::Refused {
                 operator,
-                life,
+                operator_run,
                 ordinal,
-                act,
+                command_name,
                 version,
                 why,
             } => {
-                self.receive_rejection(operator, life, (ordinal, act, version), &why);
+                self.receive_rejection(
+                    operator,
+                    operator_run,
+                    ordinal,
+                    command_name,
+                    version,
+                    &why,
+                );
             }
             Event::StateReport(process) => self.tick_state_stream(process),
             Event::Poll {
@@ -182,7 +189,7 @@ impl Simulation {
             } => self.receive_ack(process, run, from, upto),
             Event::Booted { process, run } => self.finish_startup(process, run),
             Event::Freezing { process, run } => self.advance_freeze(process, run),
-            Event::DeferredStep(process, what) => self.run_deferred_step(process, what),
+            Event::DeferredStep(process, step) => self.run_deferred_step(process, step),
             Event::Job {
                 process,
                 number,
@@ -197,12 +204,12 @@ impl Simulation {
             Event::Fault(fault) => self.inject_fault(fault),
             Event::NodeReturns(ordinal) => self.power_on_node(ordinal),
             Event::KillProcess(process) => self.kill_process(process),
-            Event::Peer(asks) => self.handle_peer_event(asks),
+            Event::Peer(peer_event) => self.handle_peer_event(peer_event),
         }
     }
 
-    fn run_deferred_step(&mut self, process: usize, what: DeferredStep) {
-        match what {
+    fn run_deferred_step(&mut self, process: usize, step: DeferredStep) {
+        match step {
             DeferredStep::Fenced { run } => self.finish_fence(process, run),
             DeferredStep::RecordExit { epoch } => self.record_clean_exit(process, epoch),
         }

@@ -6,19 +6,19 @@ use crate::run::{RunOutcome, RunVerdict, run};
 /// The combined results of several runs.
 #[derive(Debug, Clone, Default)]
 pub struct Report {
-    /// How many were run.
+    /// The number of runs.
     pub seeds: u64,
-    /// How many of them ended Healthy and quiet.
+    /// The number of runs that ended Healthy and idle.
     pub healthy: u64,
-    /// Held by a named situation, with the seed.
+    /// The runs that ended in an explained situation, with their seeds.
     pub unrecovered: Vec<(u64, String)>,
-    /// Violated, with the seed.
+    /// The violations, with their seeds.
     pub violated: Vec<(u64, String)>,
-    /// What happened in all of them.
+    /// The summed counters.
     pub tally: EventCounters,
-    /// Over the hashes of all of them.
+    /// The combined hash of all runs.
     pub hash: u64,
-    /// Different pictures that were judged, where they were counted.
+    /// The hashes of the distinct judged states, if they were collected.
     pub states: std::collections::BTreeSet<u64>,
 }
 
@@ -59,7 +59,7 @@ pub fn run_seeds(first: u64, count: u64, threads: u64) -> Report {
     let mut report = Report::default();
     std::thread::scope(|scope| {
         let parts: Vec<_> = (0..threads)
-            .map(|part| scope.spawn(move || run_shard(first, count, (part, threads))))
+            .map(|part| scope.spawn(move || run_shard(first, count, part, threads)))
             .collect();
         for part in parts {
             match part.join() {
@@ -73,7 +73,7 @@ pub fn run_seeds(first: u64, count: u64, threads: u64) -> Report {
     report
 }
 
-fn run_shard(first: u64, count: u64, (part, threads): (u64, u64)) -> Report {
+fn run_shard(first: u64, count: u64, part: u64, threads: u64) -> Report {
     let mut report = Report::default();
     for seed in (first..first + count).filter(|seed| seed % threads == part) {
         report.add_outcome(run(seed));

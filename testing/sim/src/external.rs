@@ -18,35 +18,34 @@ use crate::world::{ClusterConfig, Simulation};
 
 /// Request IDs start above any restart count of the built-in operators.
 const FIRST_REQUEST_ID: u64 = 1 << 32;
-/// The operators of this world never come up.
+/// The built-in operators never start.
 const NEVER: u64 = u64::MAX;
 
 /// A command from the external operator to an agent.
 #[derive(Debug, Clone)]
 pub struct ExternalCommand {
-    /// Version of the record that it rests on.
+    /// The HA record version that the command carries.
     pub version: Version,
     pub epoch: Epoch,
-    /// Meant for this server.
+    /// The expected server UUID.
     pub uuid: Option<Uuid>,
-    /// Whose replication accounts stay open.
+    /// The instances whose replication accounts stay unlocked.
     pub peers: BTreeSet<Ordinal>,
-    /// The record of that version, as agents ask each other about it.
-    pub told: StoredTopology,
-    /// What servers shall enforce.
+    /// The part of the HA record that agents store.
+    pub topology: StoredTopology,
+    /// The durability level to enforce.
     pub acknowledge: DurabilityLevel,
-    /// What to do.
-    pub directive: AgentCommand,
+    pub command: AgentCommand,
 }
 
 /// An agent's reply to a command.
 #[derive(Debug, Clone, PartialEq)]
 pub enum CommandReply {
-    /// Done, or begun.
+    /// The command has completed or started a job.
     Done(Box<Agent>),
     /// A precondition did not hold.
     Refused(String),
-    /// Tried without success.
+    /// The command failed.
     Failed,
 }
 
@@ -54,8 +53,8 @@ pub enum CommandReply {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ExternalOperator {
     answers: BTreeMap<u64, CommandReply>,
-    /// When a stream last looked at a process.
-    looked: BTreeMap<usize, u64>,
+    /// When each process's state stream was last polled.
+    polled_at: BTreeMap<usize, u64>,
 }
 
 /// A stream that is not polled for this long counts as disconnected.
@@ -63,8 +62,8 @@ const STREAM_TIMEOUT_MS: u64 = 1_000;
 
 impl ExternalOperator {
     pub(crate) fn is_subscribed(&self, process: usize, now: u64) -> bool {
-        let looked = self.looked.get(&process);
-        looked.is_some_and(|looked| now - looked < STREAM_TIMEOUT_MS)
+        let polled_at = self.polled_at.get(&process);
+        polled_at.is_some_and(|polled_at| now - polled_at < STREAM_TIMEOUT_MS)
     }
 
     pub(crate) fn store_reply(&mut self, ticket: u64, answer: CommandReply) {
@@ -83,7 +82,7 @@ impl Simulation {
         self.external.is_some()
     }
 
-    /// The same for a refusal.
+    /// Like `forward_reply`, for a rejection.
     pub(crate) fn forward_rejection(&mut self, ticket: u64, why: &str) -> bool {
         if let Some(outside) = &mut self.external {
             outside.store_reply(ticket, CommandReply::Refused(why.to_owned()));
@@ -159,7 +158,7 @@ impl SimulatedCluster {
         self.world.acknowledged.count()
     }
 
-    // What the API server's kubelets and controllers do.
+    // Kubernetes.
 
     /// Creates a Pod, whose container starts after a delay.
     pub fn create_pod(&mut self, ordinal: Ordinal, generation: u32) {
@@ -226,13 +225,13 @@ impl SimulatedCluster {
         self.world.api.record = Record::default();
     }
 
-    // What the agents' border does.
+    // The agent API.
 
     /// Polls an agent's state stream. Returns `None` if the process has exited.
     pub fn agent_state(&mut self, process: usize) -> Option<Agent> {
         let now = self.world.now;
         if let Some(outside) = &mut self.world.external {
-            outside.looked.insert(process, now);
+            outside.polled_at.insert(process, now);
         }
         self.world.agent_state(process)
     }
@@ -246,27 +245,27 @@ impl SimulatedCluster {
             epoch,
             uuid,
             peers,
-            told,
+            topology,
             acknowledge,
-            directive,
+            command,
         } = given;
-        let asked = ReplyTarget {
+        let reply_to = ReplyTarget {
             operator: 0,
-            life: self.tickets,
+            operator_run: self.tickets,
             ordinal,
-            act: directive.name(),
+            command_name: command.name(),
             version,
         };
         let since = self.world.now;
         self.world.dispatch(Event::Command(PendingCommand {
-            asked,
+            reply_to,
             process,
             uuid,
             epoch,
             peers,
-            told,
+            topology,
             acknowledge,
-            directive,
+            command,
             since,
         }));
         Some(self.tickets)
@@ -278,7 +277,7 @@ impl SimulatedCluster {
         outside.answers.remove(&ticket)
     }
 
-    // What goes wrong.
+    // Faults.
 
     /// Sends SIGKILL to the instance's mysqld.
     pub fn kill_mysqld(&mut self, ordinal: Ordinal) {
@@ -310,16 +309,16 @@ mod tests {
     fn external_command(
         version: Version,
         uuid: Option<Uuid>,
-        directive: AgentCommand,
+        command: AgentCommand,
     ) -> ExternalCommand {
         ExternalCommand {
             version,
             epoch: Epoch(1),
             uuid,
             peers: BTreeSet::new(),
-            told: StoredTopology::from_record(&Record::default(), 1),
+            topology: StoredTopology::from_record(&Record::default(), 1),
             acknowledge: DurabilityLevel::Received,
-            directive,
+            command,
         }
     }
 

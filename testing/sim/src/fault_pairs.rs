@@ -17,7 +17,7 @@ const INSTANCE_COUNT: u32 = 3;
 const FAULT_DURATION_MS: u64 = 8_000;
 
 fn candidate_faults() -> Vec<Fault> {
-    let mut menu = vec![
+    let mut candidates = vec![
         Fault::AllNodesDie(FAULT_DURATION_MS),
         Fault::OperatorDies(0, 2_000),
         Fault::OperatorPauses(0, FAULT_DURATION_MS),
@@ -26,7 +26,7 @@ fn candidate_faults() -> Vec<Fault> {
         Fault::ChangeDurability,
     ];
     for victim in (0..INSTANCE_COUNT).map(|ordinal| Some(Ordinal(ordinal))) {
-        menu.extend([
+        candidates.extend([
             Fault::KillMysqld(victim),
             Fault::KillAgent(victim),
             Fault::ForceDelete(victim),
@@ -41,7 +41,7 @@ fn candidate_faults() -> Vec<Fault> {
             Fault::Sigterm(victim),
         ]);
     }
-    menu
+    candidates
 }
 
 /// Runs every fault pair on `threads` threads.
@@ -81,10 +81,10 @@ fn run_shard(part: u64, threads: u64) -> Report {
         ));
         return report;
     }
-    let menu = candidate_faults();
+    let candidates = candidate_faults();
     let mut number = 0;
-    for first in &menu {
-        for second in &menu {
+    for first in &candidates {
+        for second in &candidates {
             for gap in FAULT_INTERVALS_MS {
                 number += 1;
                 if number % threads == part {

@@ -41,20 +41,20 @@ impl Simulation {
 
     /// Uses a separate RNG, so that approvals do not change the faults of a seed.
     fn schedule_approvals(&mut self, length: u64, seed: u64) {
-        let mut dice = fastrand::Rng::with_seed(seed ^ 0x0c0_45e7);
-        for _ in 0..dice.u32(0..4) {
-            self.schedule(dice.u64(0..length), Event::Fault(Fault::Approve));
+        let mut side_rng = fastrand::Rng::with_seed(seed ^ 0x0c0_45e7);
+        for _ in 0..side_rng.u32(0..4) {
+            self.schedule(side_rng.u64(0..length), Event::Fault(Fault::Approve));
         }
     }
 
     /// Runs for one seed in eight, none of them in seeds.txt, so those runs are unaffected.
     fn schedule_manual_fences(&mut self, length: u64, seed: u64) {
-        let mut dice = fastrand::Rng::with_seed(seed ^ 0xfe_0ce5);
-        for _ in 0..dice.u32(1..5) {
-            let any = Ordinal(dice.u32(0..self.config.replicas));
-            let victim = dice.bool().then_some(any);
-            let at = dice.u64(0..length);
-            let time = dice.u64(500..30_000);
+        let mut side_rng = fastrand::Rng::with_seed(seed ^ 0xfe_0ce5);
+        for _ in 0..side_rng.u32(1..5) {
+            let any = Ordinal(side_rng.u32(0..self.config.replicas));
+            let victim = side_rng.bool().then_some(any);
+            let at = side_rng.u64(0..length);
+            let time = side_rng.u64(500..30_000);
             self.schedule(at, Event::Fault(Fault::Fence(victim)));
             self.schedule(at + time, Event::Fault(Fault::Unfence));
         }
@@ -62,12 +62,12 @@ impl Simulation {
 
     /// Runs for another seed in eight, also with a separate RNG.
     fn schedule_startup_failures(&mut self, length: u64, seed: u64) {
-        let mut dice = fastrand::Rng::with_seed(seed ^ 0x5_7a27);
-        for _ in 0..dice.u32(1..4) {
-            let any = Ordinal(dice.u32(0..self.config.replicas));
-            let victim = dice.bool().then_some(any);
-            let at = dice.u64(0..length);
-            let time = dice.u64(3_000..60_000);
+        let mut side_rng = fastrand::Rng::with_seed(seed ^ 0x5_7a27);
+        for _ in 0..side_rng.u32(1..4) {
+            let any = Ordinal(side_rng.u32(0..self.config.replicas));
+            let victim = side_rng.bool().then_some(any);
+            let at = side_rng.u64(0..length);
+            let time = side_rng.u64(3_000..60_000);
             self.schedule(at, Event::Fault(Fault::StartsFail(victim, time)));
         }
     }
@@ -82,7 +82,7 @@ impl Simulation {
                 .rng
                 .u32(0..crate::fault_sequences::RANDOM_SEQUENCE_COUNT);
             let row = self.fault_sequence(story.unwrap_or(drawn_story), at);
-            // Nothing goes wrong in the second phase.
+            // The recovery phase has no faults.
             drawn.extend(
                 row.into_iter()
                     .map(|(at, fault)| (at.min(length - 1), fault)),
@@ -132,7 +132,7 @@ impl Simulation {
         let any = Ordinal(self.rng.u32(0..self.config.replicas));
         let victim = self.random_target();
         let time = self.random_duration();
-        let way = self.random_direction();
+        let direction = self.random_direction();
         let operator = self.rng.usize(0..2);
         match self.rng.u32(0..100) {
             0..14 => Fault::KillMysqld(victim),
@@ -143,9 +143,9 @@ impl Simulation {
             41..44 => Fault::AllNodesDie(time),
             44..47 => Fault::LoseDisk(victim, time),
             47..49 => Fault::Partition(self.rng.u32(1..1 << self.config.replicas), time),
-            49..56 => Fault::CutLink(victim, any, way, time),
-            56..64 => Fault::Isolate(victim, way, time),
-            64..69 => Fault::CutFromOperators(victim, way, time),
+            49..56 => Fault::CutLink(victim, any, direction, time),
+            56..64 => Fault::Isolate(victim, direction, time),
+            64..69 => Fault::CutFromOperators(victim, direction, time),
             69..75 => Fault::Freeze(victim, time),
             75..79 => Fault::StallApplier(any, time),
             79..82 => Fault::Sigterm(victim),

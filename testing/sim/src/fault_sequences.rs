@@ -16,14 +16,15 @@ impl Simulation {
         let time = self.random_between(6_000, 30_000);
         let other = Ordinal(self.rng.u32(0..self.config.replicas));
         let primary = self.api.record.primary_ordinal().unwrap_or(Ordinal(0));
-        let row = match number {
+        let faults = match number {
             // Unreported commits without acknowledgement, then a failover (fact 5).
             0 => vec![
                 (0, Fault::Isolate(None, Direction::Both, time)),
                 (1_500, Fault::Sigterm(Some(primary))),
                 (200, Fault::NodeDies(Some(primary), time)),
             ],
-            // A tail that is only in relay logs, on the wrong side.
+            // Unacknowledged transactions exist only in relay logs on the old primary's side of a
+            // partition.
             1 => vec![
                 (0, Fault::StallApplier(other, time + 20_000)),
                 (0, Fault::Partition(1 << primary.0 | 1 << other.0, time)),
@@ -37,13 +38,14 @@ impl Simulation {
                     Fault::KillAgent(Some(primary)),
                 ),
             ],
-            // The primary, then the candidate.
+            // The primary fails, then the candidate.
             3 => vec![
                 (0, Fault::KillMysqld(None)),
                 (120, Fault::KillMysqld(Some(other))),
                 (200, Fault::NodeDies(None, time)),
             ],
-            // Received, not applied, not fsynced: memory goes, then the only disk that has it.
+            // A power loss drops unapplied, unsynced relay logs, then the only disk with those
+            // transactions is lost.
             4 => self
                 .ordinals()
                 .filter(|ordinal| *ordinal != primary)
@@ -53,7 +55,7 @@ impl Simulation {
                     (10, Fault::NodeDies(Some(primary), time)),
                 ])
                 .collect(),
-            // From one primary to another and back, and an old acker hears of neither.
+            // The primary changes twice, while a former member is cut off.
             5 => vec![
                 (0, Fault::Partition(1 << other.0, 18_000)),
                 (300, Fault::KillMysqld(Some(primary))),
@@ -61,9 +63,10 @@ impl Simulation {
             ],
             _ => self.extended_sequence(number, primary, other),
         };
-        // A long row needs its time.
+        // Leave time for a long sequence.
         let mut at = if number == 20 { at / 20 } else { at };
-        row.into_iter()
+        faults
+            .into_iter()
             .map(|(wait, fault)| {
                 at += wait;
                 (at, fault)
@@ -78,33 +81,33 @@ impl Simulation {
         other: Ordinal,
     ) -> Vec<(u64, Fault)> {
         let time = self.random_between(6_000, 30_000);
-        let soon = self.random_between(20, 400);
+        let delay = self.random_between(20, 400);
         match number {
-            // A hand-over whose primary is not heard any more.
+            // The primary becomes unreachable during a switchover.
             6 => vec![
                 (0, Fault::Switchover(None)),
                 (
-                    soon,
+                    delay,
                     Fault::CutFromOperators(Some(primary), Direction::Both, time),
                 ),
             ],
-            // One primary after the other loses its machine.
+            // Successive primaries lose their nodes.
             7 => vec![
                 (0, Fault::NodeDies(None, time)),
-                (soon * 5, Fault::NodeDies(None, time)),
-                (soon * 5, Fault::NodeDies(None, time)),
+                (delay * 5, Fault::NodeDies(None, time)),
+                (delay * 5, Fault::NodeDies(None, time)),
             ],
             // Commits without acknowledgement while no agent is alive to record them.
             8 => vec![
                 (0, Fault::Isolate(Some(primary), Direction::Both, time)),
                 (1_500, Fault::Sigterm(Some(primary))),
                 (0, Fault::KillAgent(Some(primary))),
-                (soon * 20, Fault::KillMysqld(Some(primary))),
+                (delay * 20, Fault::KillMysqld(Some(primary))),
             ],
-            // A name leads to a new container while the old one still runs.
+            // A host name resolves to a new container while the old one still runs.
             9 => vec![
                 (0, Fault::ForceDelete(Some(other))),
-                (soon * 7, Fault::NodeDies(Some(primary), time)),
+                (delay * 7, Fault::NodeDies(Some(primary), time)),
             ],
             // No replica is electable, so the primary starts to recover waiting commits;
             // a replica becomes electable before recovery ends (fact 2).
@@ -114,7 +117,7 @@ impl Simulation {
                 (0, Fault::OperatorsDie(time + 12_000)),
                 (time / 4, Fault::KillMysqld(None)),
             ],
-            // The same, while who leads comes back in the middle of it.
+            // The same, but the operator leader returns during the resume.
             12 => vec![
                 (0, Fault::OperatorsDie(10_000 + time / 8)),
                 (0, Fault::KillMysqld(None)),
@@ -123,7 +126,8 @@ impl Simulation {
             ],
             // The primary restarts with no semi-sync replica available.
             13 => self.restart_without_replicas(primary, time / 4),
-            // Gone for so long that it is fenced at the source, while it acknowledges still,
+            // A member is unreachable until it is fenced at the source. It either keeps
+            // acknowledging
             14 => vec![
                 (
                     0,
@@ -135,7 +139,7 @@ impl Simulation {
                 ),
                 (12_000, Fault::KillMysqld(None)),
             ],
-            // or it comes back with its ACKs on.
+            // or returns with its ACKs on.
             15 => vec![
                 (0, Fault::Isolate(Some(other), Direction::Both, 38_000)),
                 (
@@ -144,7 +148,7 @@ impl Simulation {
                 ),
             ],
             17..=25 => self.mutant_sequence(number, primary),
-            // A late leader.
+            // A former leader acts late.
             _ => vec![
                 (0, Fault::OperatorPauses(0, time)),
                 (0, Fault::OperatorPauses(1, time / 2)),
@@ -159,24 +163,24 @@ impl Simulation {
         let one = after(1);
         let other = after(2);
         let time = self.random_between(15_000, 30_000);
-        let soon = self.random_between(400, 3_000);
+        let delay = self.random_between(400, 3_000);
         let cut = |of: Ordinal| Fault::CutLink(Some(of), primary, Direction::Both, time);
         match number {
             // The only replica with an acknowledged transaction has not applied it.
             17 => vec![
                 (0, Fault::StallApplier(one, time)),
                 (0, cut(other)),
-                (soon, Fault::KillMysqld(Some(primary))),
+                (delay, Fault::KillMysqld(Some(primary))),
             ],
-            // A primary that is left comes back while its former ackers try to reach it.
-            18 => vec![(0, Fault::Partition(1 << primary.0, 2_000 + soon * 2))],
-            // Left alone, it is made to go on without acknowledgements.
+            // A former primary returns while its former members try to reconnect to it.
+            18 => vec![(0, Fault::Partition(1 << primary.0, 2_000 + delay * 2))],
+            // Semi-sync is disabled on a primary without replicas.
             19 => vec![
                 (0, Fault::Partition(1 << primary.0, time)),
-                (soon, Fault::SemiSyncOff(Some(primary))),
-                (soon * 2, Fault::KillMysqld(Some(primary))),
+                (delay, Fault::SemiSyncOff(Some(primary))),
+                (delay * 2, Fault::KillMysqld(Some(primary))),
             ],
-            // Locked out at the source, it knocks on; the source starts again by itself.
+            // A locked-out replica keeps reconnecting while its source restarts autonomously.
             20 => vec![
                 (
                     0,
@@ -193,32 +197,33 @@ impl Simulation {
             21 => vec![
                 (0, Fault::StallApplier(one, time)),
                 (0, cut(other)),
-                (soon, cut(one)),
+                (delay, cut(one)),
                 (10, Fault::KillMysqld(Some(one))),
                 (4_500, Fault::NodeDies(Some(primary), time)),
             ],
-            // It lost its memory, and is to be replaced by itself.
+            // A member loses its page cache and must be recorded with its new incarnation.
             22 => vec![
                 (0, cut(other)),
                 (0, Fault::StallApplier(one, time)),
-                (soon, Fault::NodeDies(Some(one), 300)),
-                (soon * 2, Fault::NodeDies(Some(primary), time)),
+                (delay, Fault::NodeDies(Some(one), 300)),
+                (delay * 2, Fault::NodeDies(Some(primary), time)),
             ],
-            // Whoever undoes a tail dies, and again.
+            // The agent dies repeatedly during a rollback.
             23 => vec![
                 (0, Fault::Isolate(Some(primary), Direction::To, 5_000)),
                 (700, Fault::KillMysqld(Some(primary))),
-                (700 + soon, Fault::KillAgent(Some(primary))),
-                (300 + soon, Fault::KillAgent(Some(primary))),
+                (700 + delay, Fault::KillAgent(Some(primary))),
+                (300 + delay, Fault::KillAgent(Some(primary))),
             ],
-            // What one acknowledged is cut off its relay logs by a boot, and the primary dies.
+            // A restart truncates acknowledged transactions from a relay log, then the primary
+            // dies.
             25 => vec![
                 (0, Fault::StallApplier(one, time)),
                 (0, cut(other)),
-                (soon, Fault::DamageRelayLogs(one)),
+                (delay, Fault::DamageRelayLogs(one)),
                 (20, Fault::NodeDies(Some(primary), time)),
             ],
-            // A primary that has begun to wait for more hears no more of it.
+            // The primary is cut off while k is being raised.
             _ => vec![
                 (0, Fault::Scale(5)),
                 (

@@ -22,38 +22,38 @@ pub(crate) enum Fault {
     CutLink(Option<Ordinal>, Ordinal, Direction, u64),
     Isolate(Option<Ordinal>, Direction, u64),
     CutFromOperators(Option<Ordinal>, Direction, u64),
-    /// These instances (bits) on one side, the others and the operators on the other.
+    /// Separates the instances in the bit mask from the others and the operators.
     Partition(u32, u64),
     Freeze(Option<Ordinal>, u64),
-    /// Its mysqld ends, and does not start for a while.
+    /// mysqld exits and fails to start for the given time.
     StartsFail(Option<Ordinal>, u64),
     StallApplier(Ordinal, u64),
     FillDisk(Option<Ordinal>, u64),
     Sigterm(Option<Ordinal>),
-    /// By hand: SET GLOBAL rpl_semi_sync_source_enabled=OFF.
+    /// An administrator sets `rpl_semi_sync_source_enabled=OFF`.
     SemiSyncOff(Option<Ordinal>),
     OperatorDies(usize, u64),
     OperatorPauses(usize, u64),
     OperatorsDie(u64),
     ApiDown(u64),
     Switchover(Option<Ordinal>),
-    /// Its mysqld dies, and its next boot cuts damaged relay logs off (fact 25).
+    /// mysqld dies, and its next start truncates the damaged relay logs (fact 25).
     DamageRelayLogs(Ordinal),
-    /// By hand: a write on a replica.
+    /// An administrator writes on a replica.
     ErrantWrite(Ordinal),
     /// `FLUSH STATUS` on every replica that serves reads.
     FlushReplicas,
     /// Every server purges its older binlogs.
     PurgeBinlogs,
-    /// The user asks for the other level of acknowledgement.
+    /// The user changes the durability level.
     ChangeDurability,
-    /// The user asks for another number of instances.
+    /// The user changes `spec.replicas`.
     Scale(u32),
-    /// The user looks, and consents to what is offered.
+    /// The user approves the suggested recovery action.
     Approve,
-    /// The user takes an instance out of service,
+    /// The user fences an instance.
     Fence(Option<Ordinal>),
-    /// and puts all back.
+    /// The user removes all manual fences.
     Unfence,
 }
 
@@ -97,13 +97,13 @@ impl Simulation {
             }
             Fault::AllNodesDie(time) => self.power_off_all_nodes(time),
             Fault::LoseDisk(victim, time) => self.lose_disk(victim, time),
-            Fault::CutLink(from, to, way, time) => {
+            Fault::CutLink(from, to, direction, time) => {
                 let from = NetworkEndpoint::Instance(self.resolve_target(from));
-                self.cut_link(from, NetworkEndpoint::Instance(to), way, time);
+                self.cut_link(from, NetworkEndpoint::Instance(to), direction, time);
             }
-            Fault::Isolate(victim, way, time) => self.isolate(victim, way, time),
-            Fault::CutFromOperators(victim, way, time) => {
-                self.cut_from_operators(victim, way, time);
+            Fault::Isolate(victim, direction, time) => self.isolate(victim, direction, time),
+            Fault::CutFromOperators(victim, direction, time) => {
+                self.cut_from_operators(victim, direction, time);
             }
             Fault::Partition(side, time) => self.partition(side, time),
             Fault::Freeze(victim, time) => self.suspend_mysqld(victim, time),
@@ -192,9 +192,9 @@ impl Simulation {
             Fault::Fence(victim) => {
                 let victim = self.resolve_target(victim);
                 self.counters.increment("manual fences");
-                self.api.by_hand.requested.insert(victim);
+                self.api.manual_fences.requested.insert(victim);
             }
-            Fault::Unfence => self.api.by_hand = ManualFences::default(),
+            Fault::Unfence => self.api.manual_fences = ManualFences::default(),
             Fault::ChangeDurability => {
                 self.config.acknowledge = match self.config.acknowledge {
                     DurabilityLevel::Received => DurabilityLevel::Fsynced,
@@ -239,34 +239,40 @@ impl Simulation {
         }
     }
 
-    fn isolate(&mut self, victim: Option<Ordinal>, way: Direction, time: u64) {
+    fn isolate(&mut self, victim: Option<Ordinal>, direction: Direction, time: u64) {
         let victim = self.resolve_target(victim);
         for other in self.ordinals().filter(|other| *other != victim) {
             self.cut_link(
                 NetworkEndpoint::Instance(victim),
                 NetworkEndpoint::Instance(other),
-                way,
+                direction,
                 time,
             );
         }
         if self.rng.bool() {
-            self.cut_from_operators(Some(victim), way, time);
+            self.cut_from_operators(Some(victim), direction, time);
         }
     }
 
-    fn cut_from_operators(&mut self, victim: Option<Ordinal>, way: Direction, time: u64) {
+    fn cut_from_operators(&mut self, victim: Option<Ordinal>, direction: Direction, time: u64) {
         let victim = NetworkEndpoint::Instance(self.resolve_target(victim));
         for operator in 0..2 {
-            self.cut_link(victim, NetworkEndpoint::Operator(operator), way, time);
+            self.cut_link(victim, NetworkEndpoint::Operator(operator), direction, time);
         }
     }
 
-    fn cut_link(&mut self, a: NetworkEndpoint, b: NetworkEndpoint, way: Direction, time: u64) {
+    fn cut_link(
+        &mut self,
+        a: NetworkEndpoint,
+        b: NetworkEndpoint,
+        direction: Direction,
+        time: u64,
+    ) {
         let until = (self.now + time).min(self.faults_until);
-        if matches!(way, Direction::From | Direction::Both) {
+        if matches!(direction, Direction::From | Direction::Both) {
             self.cuts.insert((a, b), until);
         }
-        if matches!(way, Direction::To | Direction::Both) {
+        if matches!(direction, Direction::To | Direction::Both) {
             self.cuts.insert((b, a), until);
         }
     }
@@ -330,8 +336,8 @@ impl Simulation {
         for (key, volume) in &mut self.volumes {
             if key.0 == victim {
                 volume.content = VolumeContent::Empty;
-                volume.noted = AgentRecord::default();
-                volume.undo = None;
+                volume.persisted = AgentRecord::default();
+                volume.rollback = None;
             }
         }
     }
@@ -341,7 +347,7 @@ impl Simulation {
         self.trace(|| "FAULTS CLEARED".to_owned());
         self.cuts.clear();
         self.api.down_until = 0;
-        self.api.by_hand = ManualFences::default();
+        self.api.manual_fences = ManualFences::default();
         for operator in &mut self.operators {
             operator.pauses_next = None;
             operator.paused_until = operator.paused_until.min(self.now);

@@ -37,7 +37,8 @@ impl Simulation {
     /// Called when a commit returns success to a client or the agent.
     pub(crate) fn check_commit(&mut self, _id: usize, uuid: Uuid, tx: TransactionId, proved: bool) {
         let primary = self.api.record.primary.as_ref().map(|primary| primary.uuid);
-        // Acknowledged before the fences and told late: it was counted and is kept (fo-3).
+        // A commit that was acknowledged before the fence may return late. The election has counted
+        // it (fo-3).
         let kept = contains_gtid(&self.api.record.watermark, tx);
         if proved && primary != Some(uuid) && !kept {
             let why = format!(
@@ -145,7 +146,8 @@ impl Simulation {
                 let same = self.incarnation(id) == member.incarnation && data.uuid == member.uuid;
                 same.then_some(data)
             });
-            // One that was hurt meanwhile counts: it held it when that was decided.
+            // A member that a fault has since hit still counts, because it had the data when the
+            // operator decided.
             data.is_none_or(|data| data.received().contains(executed))
         };
         let holders = record.ackers.iter().filter(holds).count();
@@ -161,7 +163,7 @@ impl Simulation {
 
     /// Called when a command discards the transactions outside `kept`.
     pub(crate) fn check_discard(&mut self, id: usize, received: &GtidSet, kept: &GtidSet) {
-        let told = self.acknowledged.union(&self.unacknowledged_commits);
+        let confirmed = self.acknowledged.union(&self.unacknowledged_commits);
         let source = self.source.as_ref().filter(|_| self.api.record.standby);
         let mut elsewhere = source.map(|it| it.committed.clone()).unwrap_or_default();
         for (number, process) in self.processes.iter().enumerate() {
@@ -182,7 +184,7 @@ impl Simulation {
             }
         }
         let lost = received
-            .intersect(&told)
+            .intersect(&confirmed)
             .subtract(&elsewhere)
             .subtract(&self.approved_discards);
         if !lost.is_empty() {
@@ -199,7 +201,7 @@ impl Simulation {
         let Some((id, data)) = id.and_then(|id| Some((id, self.data_of(id)?))) else {
             return GtidSet::new();
         };
-        // Hurt by a fault since: it proves nothing any more, and core must know that.
+        // A member that has since lost data proves nothing, and core must detect that.
         let proves = member.retains_acked_data(&self.incarnation(id), record.acknowledge);
         if !proves || data.uuid != member.uuid {
             return GtidSet::new();
@@ -232,7 +234,7 @@ impl Simulation {
     /// Called before the HA record is updated.
     pub(crate) fn check_record(&mut self, next: &Record) {
         let now = self.api.record.clone();
-        // One that was rebuilt leaves room for versions that were lost (R4).
+        // A reconstructed record skips the versions that may have been lost (R4).
         let rebuilt = now.adopted.is_none() && next.adopted == Some(next.version);
         let follows = if rebuilt {
             next.version > now.version
@@ -260,17 +262,17 @@ impl Simulation {
         }
         self.count_record_change(&now, next);
         self.count_routine_use(&now, next);
-        let words = katazuke_core::notation::format_plan(
+        let text = katazuke_core::notation::format_plan(
             "shop",
             &katazuke_core::Plan::Do(vec![katazuke_core::Action::WriteRecord(Box::new(
                 next.clone(),
             ))]),
         );
-        self.trace(|| format!("HA RECORD {}", words.trim_end()));
-        let by_consent = next.handled_consents.iter().any(|handled| {
+        self.trace(|| format!("HA RECORD {}", text.trim_end()));
+        let is_approved = next.handled_consents.iter().any(|handled| {
             !now.handled_consents.contains(handled) && Simulation::is_promotion_approval(handled)
         });
-        if by_consent && gone.is_none() {
+        if is_approved && gone.is_none() {
             let why = format!(
                 "no annotation matches the handled approvals {:?}",
                 next.handled_consents
@@ -324,7 +326,7 @@ impl Simulation {
 
     fn count_record_change(&mut self, now: &Record, next: &Record) {
         use katazuke_core::record::{TransitionPhase, TransitionType};
-        let what = match (&now.transition, &next.transition) {
+        let counter = match (&now.transition, &next.transition) {
             (Some(before), after) if before.step == TransitionPhase::Fencing => match after {
                 None => "failovers aborted",
                 Some(after) if after.step == TransitionPhase::Promoting => "failovers",
@@ -354,14 +356,14 @@ impl Simulation {
             (_, _) if next.ackers.len() > now.ackers.len() => "semi-sync replicas added",
             (_, _) => "other HA record changes",
         };
-        if next.standby && what == "failovers" {
+        if next.standby && counter == "failovers" {
             self.counters.increment("standby failovers");
         }
-        self.counters.increment(what);
+        self.counters.increment(counter);
         if let (Some(from), Some(to)) = (&now.primary, &next.primary)
             && from.uuid != to.uuid
         {
-            // What it wrote as a primary is below the watermark of now.
+            // The transactions that it wrote as a primary are within the current watermark.
             let more = next.watermark.subtract(&now.watermark);
             if !self.no_ops.contains(&more.only(to.uuid)) {
                 self.counters.increment(ERRANT_ELECTED);
@@ -386,16 +388,16 @@ impl Simulation {
         };
         let server = self.process(open).and_then(Process::server);
         let enforced = server.and_then(|server| server.k);
-        let by_hand = server.is_some_and(|server| server.by_hand);
-        if !by_hand && enforced.unwrap_or(0) < k {
+        let semi_sync_overridden = server.is_some_and(|server| server.semi_sync_overridden);
+        if !semi_sync_overridden && enforced.unwrap_or(0) < k {
             let why = format!(
                 "the primary is writable with k={}, but the HA record has k={k}",
                 enforced.unwrap_or(0)
             );
             self.report_violation("I7 DurabilityEnforced", why);
         }
-        if let Some(who) = self.unrecorded_acker(open) {
-            let why = format!("shop-{who} acknowledges but is not in the HA record");
+        if let Some(acker) = self.unrecorded_acker(open) {
+            let why = format!("shop-{acker} acknowledges but is not in the HA record");
             self.report_violation("I7 DurabilityEnforced", why);
         }
     }
@@ -410,7 +412,7 @@ impl Simulation {
             process.alive
                 && connection.is_some_and(|c| c.acknowledges && c.process == open && c.run == run)
         };
-        let stranger = self.processes.iter().filter(counts).find(|process| {
+        let unrecorded = self.processes.iter().filter(counts).find(|process| {
             let data = self
                 .volumes
                 .get(&(process.ordinal, process.generation))
@@ -419,10 +421,10 @@ impl Simulation {
             self.is_account_unlocked(open, process.ordinal)
                 && member.map(|member| member.uuid) != data.map(|data| data.uuid)
         });
-        stranger.map(|process| process.ordinal)
+        unrecorded.map(|process| process.ordinal)
     }
 
-    /// Whether all instances hold the same; one that does not run holds nothing.
+    /// Whether all instances have the same transactions. A stopped one counts as empty.
     pub(crate) fn has_converged(&mut self) -> bool {
         let mut sets = self.ordinals().map(|ordinal| {
             let id = self.process_of(ordinal)?;
@@ -449,7 +451,7 @@ impl Simulation {
                 return;
             };
             let lacks = wanted.subtract(&server.executed(data));
-            // With what waits: an acknowledgement may be lost, a transaction not.
+            // Include waiting commits, whose acknowledgement may have been lost.
             let logged = data.logged.clone();
             let differs = first.get_or_insert_with(|| logged.clone()) != &logged;
             if differs {

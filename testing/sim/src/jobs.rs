@@ -71,9 +71,9 @@ impl Simulation {
             }
             JobState::Trim {
                 step,
-                undo,
+                rollback,
                 version,
-            } => self.run_truncation_step(id, step, undo, version),
+            } => self.run_truncation_step(id, step, rollback, version),
         }
     }
 
@@ -91,7 +91,7 @@ impl Simulation {
     fn install_data_dir(&mut self, id: usize, data: DataDir) {
         if let Some(volume) = self.volume_of_mut(id) {
             volume.content = VolumeContent::Data(Box::new(data));
-            volume.undo = None;
+            volume.rollback = None;
         }
         self.end_job(id, None);
         self.kill_mysqld(id);
@@ -112,7 +112,7 @@ impl Simulation {
             return;
         };
         process.terminating = true;
-        let needed = match &process.said {
+        let needed = match &process.reported {
             ObservedMysqld::Running(server) => {
                 server.replication.is_none()
                     && !matches!(server.access, ClientAccess::Closed | ClientAccess::Opening)

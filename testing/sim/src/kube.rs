@@ -16,7 +16,7 @@ pub(crate) struct Pod {
     pub(crate) generation: u32,
     pub(crate) role: Option<Role>,
     pub(crate) deleting: bool,
-    /// Its container has started: it has an address.
+    /// Set once the container has started and has an address.
     pub(crate) process: Option<usize>,
 }
 
@@ -27,13 +27,13 @@ pub(crate) struct ApiServer {
     pub(crate) pods: BTreeMap<Ordinal, Pod>,
     pub(crate) claims: BTreeSet<(Ordinal, u32)>,
     pub(crate) request: Option<SwitchoverRequest>,
-    /// Annotations by which a human consents.
-    pub(crate) consents: Vec<Approval>,
+    /// The approval annotations.
+    pub(crate) approvals: Vec<Approval>,
     /// The annotation that keeps instances out of service.
-    pub(crate) by_hand: ManualFences,
-    /// Who leads, renewed when.
+    pub(crate) manual_fences: ManualFences,
+    /// The leader, and the time of its last renewal.
     pub(crate) lease: (usize, u64),
-    /// Unreachable until.
+    /// The API server is unreachable until this time.
     pub(crate) down_until: u64,
 }
 
@@ -44,8 +44,8 @@ impl ApiServer {
             pods: BTreeMap::new(),
             claims: BTreeSet::new(),
             request: None,
-            consents: Vec::new(),
-            by_hand: ManualFences::default(),
+            approvals: Vec::new(),
+            manual_fences: ManualFences::default(),
             lease: (0, 0),
             down_until: 0,
         }

@@ -7,7 +7,7 @@ use crate::kube::Pod;
 use crate::world::Simulation;
 
 impl Simulation {
-    /// The API server accepts a Pod; its kubelet starts it in a while.
+    /// Creates a Pod, which its kubelet starts after a delay.
     pub(crate) fn create_pod(&mut self, ordinal: Ordinal, generation: u32) {
         if self.api.pods.contains_key(&ordinal) {
             return;

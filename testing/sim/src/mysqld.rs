@@ -16,11 +16,11 @@ use crate::disk::{DataDir, TransactionId, insert_gtid};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CommitOrigin {
     Client,
-    /// The agent's own EnsureApp.
+    /// The agent's `EnsureApp`.
     Account,
-    /// The applier of a server whose own source side is on still.
+    /// The applier of a server that still has source semi-sync enabled.
     Applier,
-    /// The agent, so that an acknowledgement comes that covers the others (nudge).
+    /// The agent's write whose acknowledgement also covers earlier waiting commits.
     Nudge,
     /// The agent's CommitEmpty.
     Empty,
@@ -39,10 +39,10 @@ pub(crate) struct WaitingCommit {
 /// A receiver thread's connection to its source.
 #[derive(Debug, Clone)]
 pub(crate) struct SourceConnection {
-    /// The source's process and which of its mysqlds.
+    /// The source's process, and the run of its mysqld.
     pub(crate) process: usize,
     pub(crate) run: u64,
-    /// Declared itself semi-sync when it attached.
+    /// The receiver requested semi-sync when it connected.
     pub(crate) acknowledges: bool,
     /// Next index of the source's log. What the replica has already is not sent
     /// (auto-position), hence not acknowledged either.
@@ -59,9 +59,9 @@ pub(crate) struct PendingFreeze {
 /// The step that follows a freeze.
 #[derive(Debug, Clone)]
 pub(crate) enum AfterFreeze {
-    /// so-3: the order is answered.
+    /// Reply to the `Freeze` command.
     Answer(crate::agent::ReplyTarget),
-    /// A clean shutdown; at the bound SIGKILL.
+    /// Shut down cleanly, or with SIGKILL after the timeout.
     Shutdown(Option<crate::agent::ReplyTarget>),
     /// No further action was requested.
     Nothing,
@@ -84,30 +84,30 @@ pub(crate) struct Server {
     pub(crate) receiver: ReceiverState,
     pub(crate) receiver_error: Option<String>,
     pub(crate) applier: bool,
-    /// What its agent is about to do by itself.
+    /// The state of the agent's semi-sync monitor.
     pub(crate) monitor: crate::semisync_monitor::SemiSyncMonitor,
     pub(crate) acks_on: bool,
-    /// Rpl_semi_sync_replica_status: as the receiver attached last. It stays ON
-    /// while a lost source is sought, until the receiver is stopped.
+    /// `Rpl_semi_sync_replica_status`, set when the receiver connects. It stays ON while the
+    /// receiver reconnects, until it is stopped.
     pub(crate) acks_active: bool,
     pub(crate) connection: Option<SourceConnection>,
     pub(crate) retrieved: GtidSet,
     pub(crate) position: BinlogCoordinates,
-    /// When the receiver last heard something.
-    pub(crate) heard: u64,
-    /// SIGSTOP until.
+    /// When the receiver last got data or a heartbeat.
+    pub(crate) last_received_at: u64,
+    /// The server is suspended (SIGSTOP) until this time.
     pub(crate) frozen_until: u64,
-    /// The applier holds until.
+    /// The applier is stalled until this time.
     pub(crate) stalled_until: u64,
     /// When the relay log was last fully applied.
     pub(crate) caught_up_at: u64,
     pub(crate) lag_seconds: u64,
-    /// Opened in this epoch.
+    /// The epoch in which writes were enabled.
     pub(crate) serving: Option<Epoch>,
     /// Semi-sync was disabled manually, which is not an invariant violation.
-    pub(crate) by_hand: bool,
+    pub(crate) semi_sync_overridden: bool,
     pub(crate) freezing: Option<PendingFreeze>,
-    /// The receiver is being stopped, on this order.
+    /// The `Fence` command that is stopping the receiver.
     pub(crate) fencing: Option<crate::agent::ReplyTarget>,
     pub(crate) app_ready: bool,
     /// Set while open as a standby primary.
@@ -116,12 +116,13 @@ pub(crate) struct Server {
     pub(crate) peers: BTreeSet<Ordinal>,
     /// `sync_relay_log` is 1.
     pub(crate) fsyncs: bool,
-    /// What had been received when that became so.
+    /// The received GTIDs when `sync_relay_log` was set to 1.
     pub(crate) received_before: GtidSet,
 }
 
 impl Server {
-    /// A boot: recovery has committed what is in the binlog; read-only, offline, receivers stopped.
+    /// Starts read-only, offline and with the receiver stopped, after recovery has committed the
+    /// binlog.
     pub(crate) fn boot(run: u64, data: &mut DataDir, now: u64, level: DurabilityLevel) -> Server {
         data.recover();
         Server {
@@ -139,13 +140,13 @@ impl Server {
             connection: None,
             retrieved: data.relay_log_gtids(),
             position: BinlogCoordinates::default(),
-            heard: now,
+            last_received_at: now,
             frozen_until: 0,
             stalled_until: 0,
             caught_up_at: now,
             lag_seconds: 0,
             serving: None,
-            by_hand: false,
+            semi_sync_overridden: false,
             freezing: None,
             fencing: None,
             app_ready: false,
@@ -173,7 +174,7 @@ impl Server {
         }
     }
 
-    /// gtid_executed: not the waiters.
+    /// `gtid_executed`, which excludes waiting commits.
     pub(crate) fn executed(&self, data: &DataDir) -> GtidSet {
         if self.waiting.is_empty() {
             return data.logged.clone();
@@ -235,8 +236,8 @@ impl Server {
         });
     }
 
-    /// Applies up to `count` transactions, in order. Where the source side is on
-    /// they wait like anybody's, and the next ones behind them.
+    /// Applies up to `count` transactions in order. With source semi-sync enabled, they wait for
+    /// acknowledgements and block the following ones.
     pub(crate) fn apply(&mut self, data: &mut DataDir, count: usize) {
         let count = match self.k {
             Some(_) if !self.waiting.is_empty() => 0,
@@ -290,26 +291,26 @@ pub(crate) struct Process {
     pub(crate) terminating: bool,
     pub(crate) job: Option<Job>,
     pub(crate) job_failure: Option<String>,
-    /// Highest version of an order that was obeyed by this agent.
-    pub(crate) obeyed: Version,
+    /// The highest version of a command that this agent has executed.
+    pub(crate) applied_version: Version,
     pub(crate) mysqld: Mysqld,
-    /// In a row.
+    /// Consecutive failed starts.
     pub(crate) failed_starts: u32,
-    /// What is published.
-    pub(crate) said: ObservedMysqld,
+    /// The last published state.
+    pub(crate) reported: ObservedMysqld,
     pub(crate) volume: ObservedVolume,
-    /// Rounds of questions, so that an older one is not published after a newer.
+    /// Numbers the polls, so that an older one is not published after a newer one.
     pub(crate) round: u64,
     pub(crate) published: u64,
-    pub(crate) asking: Option<(u64, ObservedServer)>,
-    /// When the kept connection last answered.
+    pub(crate) poll_in_progress: Option<(u64, ObservedServer)>,
+    /// When mysqld last responded on the persistent connection.
     pub(crate) answered: u64,
     /// When the last frame to each operator arrives: streams keep their order.
     pub(crate) arrives: [u64; 2],
     /// When the operator leader last read its state stream.
-    pub(crate) followed: u64,
-    /// It asks the others (section 12).
-    pub(crate) questions: Option<crate::autonomous::PeerPoll>,
+    pub(crate) subscribed_at: u64,
+    /// The peer poll in progress while no operator is connected.
+    pub(crate) peer_poll: Option<crate::autonomous::PeerPoll>,
 }
 
 impl Process {
@@ -360,8 +361,8 @@ pub(crate) fn query_variables(server: &Server, data: &DataDir, as_of: Version) -
 }
 
 /// Second stage: SHOW REPLICA STATUS.
-pub(crate) fn query_replica_status(told: &mut ObservedServer, server: &Server, data: &DataDir) {
-    told.replication = data.source.map(|source| Replication {
+pub(crate) fn query_replica_status(state: &mut ObservedServer, server: &Server, data: &DataDir) {
+    state.replication = data.source.map(|source| Replication {
         source: source.uuid,
         receiver: server.receiver,
         applier: server.applier,
@@ -382,20 +383,20 @@ pub(crate) fn query_replica_status(told: &mut ObservedServer, server: &Server, d
 
 /// Third stage: the binlog, read last so that no waiting commit is missed. Accounts that changed
 /// during the poll are reported as unknown.
-pub(crate) fn query_binlog(told: &mut ObservedServer, server: &Server, data: &DataDir) {
-    if told.unlocked_accounts.as_ref() != Some(&server.peers) {
-        told.unlocked_accounts = None;
+pub(crate) fn query_binlog(state: &mut ObservedServer, server: &Server, data: &DataDir) {
+    if state.unlocked_accounts.as_ref() != Some(&server.peers) {
+        state.unlocked_accounts = None;
     }
-    told.binlog_end = data.end_position();
-    told.last_binlog = data.last_file_gtids();
+    state.binlog_end = data.end_position();
+    state.last_binlog = data.last_file_gtids();
 }
 
 /// Runs all three stages atomically.
 pub(crate) fn query_state(server: &Server, data: &DataDir, as_of: Version) -> ObservedServer {
-    let mut told = query_variables(server, data, as_of);
-    query_replica_status(&mut told, server, data);
-    query_binlog(&mut told, server, data);
-    told
+    let mut state = query_variables(server, data, as_of);
+    query_replica_status(&mut state, server, data);
+    query_binlog(&mut state, server, data);
+    state
 }
 
 /// Returns a deterministic UUID. The first six have a short form in traces.

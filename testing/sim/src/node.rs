@@ -11,7 +11,7 @@ use crate::world::Simulation;
 pub(crate) struct Node {
     pub(crate) up: bool,
     pub(crate) boots: u64,
-    /// No mysqld starts on it before.
+    /// mysqld fails to start on this node before this time.
     pub(crate) starts_from: u64,
 }
 
@@ -50,7 +50,7 @@ impl Simulation {
             return false;
         }
         process.failed_starts += 1;
-        process.said = ObservedMysqld::Stopped {
+        process.reported = ObservedMysqld::Stopped {
             failed_starts: process.failed_starts,
             message: Some("MY-012592 damaged".to_owned()),
         };

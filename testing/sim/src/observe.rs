@@ -62,17 +62,17 @@ impl Simulation {
             adoption: katazuke_core::observed::AdoptionFacts::default(),
             primary_endpoints: None,
             is_rolling_out: false,
-            approvals: self.api.consents.clone(),
-            manual_fences: self.api.by_hand.clone(),
+            approvals: self.api.approvals.clone(),
+            manual_fences: self.api.manual_fences.clone(),
             waits: self.operators[operator].waits.elapsed(self.now),
         }
     }
 
     fn observe_instance(&self, operator: usize, ordinal: Ordinal, record: &Record) -> Instance {
-        let mind = &self.operators[operator];
+        let observer = &self.operators[operator];
         let wanted = record.generation(ordinal);
-        let pod = match mind.pods.get(&ordinal) {
-            None if mind.synced => Seen::Absent,
+        let pod = match observer.pods.get(&ordinal) {
+            None if observer.synced => Seen::Absent,
             None => Seen::Unknown(ObservationFailure {
                 milliseconds: 0,
                 reason: "the watch is not synced yet".to_owned(),
@@ -93,7 +93,7 @@ impl Simulation {
                 generation: wanted,
                 served: true,
                 replacement: Replacement::NotNeeded,
-                // The mark is for people; who deletes volumes is the tests of the real loop's.
+                // Retention marks and PVC deletion are covered by the operator's tests.
                 retained: self.config.replicas <= ordinal.0,
                 marked: self.config.replicas <= ordinal.0,
                 deleting: false,
@@ -101,7 +101,7 @@ impl Simulation {
         } else {
             Seen::Absent
         };
-        let rejection = mind
+        let rejection = observer
             .refusals
             .get(&ordinal)
             .filter(|r| r.version == record.version)
@@ -115,37 +115,41 @@ impl Simulation {
     }
 
     fn observe_agent(&self, operator: usize, ordinal: Ordinal) -> Seen<Agent> {
-        let mind = &self.operators[operator];
+        let observer = &self.operators[operator];
         let silent = |milliseconds: u64, why: &str| {
             Seen::Unknown(ObservationFailure {
                 milliseconds,
                 reason: why.to_owned(),
             })
         };
-        let Some(pod) = mind.pods.get(&ordinal).filter(|pod| pod.process.is_some()) else {
-            // The link to the Pod before it stays until there is another to dial.
-            let since = mind
-                .heard
+        let Some(pod) = observer
+            .pods
+            .get(&ordinal)
+            .filter(|pod| pod.process.is_some())
+        else {
+            // The connection to the previous Pod remains until the new one has an address.
+            let since = observer
+                .agent_states
                 .get(&ordinal)
-                .map_or(self.now, |heard| heard.last);
+                .map_or(self.now, |cached| cached.last);
             return silent(self.now - since, "its Pod has no IP address");
         };
-        let began = mind
-            .began
+        let attempt_start = observer
+            .connecting_since
             .get(&ordinal)
-            .map_or(self.now, |(_, began)| *began);
-        match mind
-            .heard
+            .map_or(self.now, |(_, attempt_start)| *attempt_start);
+        match observer
+            .agent_states
             .get(&ordinal)
-            .filter(|heard| heard.pod == pod.uid)
+            .filter(|cached| cached.pod == pod.uid)
         {
-            None => silent(self.now - began, "not connected yet"),
-            Some(heard) if self.now - heard.last > STREAM_TIMEOUT_MS => {
-                silent(self.now - heard.last, "its state stream timed out")
+            None => silent(self.now - attempt_start, "not connected yet"),
+            Some(cached) if self.now - cached.last > STREAM_TIMEOUT_MS => {
+                silent(self.now - cached.last, "its state stream timed out")
             }
-            Some(heard) => Seen::Present(Agent {
-                unchanged_milliseconds: self.now - heard.changed,
-                ..heard.agent.clone()
+            Some(cached) => Seen::Present(Agent {
+                unchanged_milliseconds: self.now - cached.changed,
+                ..cached.agent.clone()
             }),
         }
     }

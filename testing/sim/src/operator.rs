@@ -23,11 +23,11 @@ const LEASE_DURATION_MS: u64 = 6_000;
 pub(crate) struct ActionContext {
     pub(crate) version: Version,
     pub(crate) epoch: Epoch,
-    /// Whose accounts an order leaves open.
+    /// The instances whose replication accounts stay unlocked.
     pub(crate) peers: BTreeSet<Ordinal>,
-    /// What an order tells of it.
-    pub(crate) told: StoredTopology,
-    /// What servers shall enforce.
+    /// The part of the HA record that commands carry.
+    pub(crate) topology: StoredTopology,
+    /// The durability level to enforce.
     pub(crate) acknowledge: DurabilityLevel,
 }
 
@@ -44,21 +44,21 @@ pub(crate) struct CachedAgentState {
 #[derive(Debug, Clone)]
 pub(crate) struct Operator {
     /// Changes with every crash.
-    pub(crate) life: u64,
+    pub(crate) operator_run: u64,
     pub(crate) paused_until: u64,
     pub(crate) down_until: u64,
-    /// Paused for this long as soon as it has decided something.
+    /// The operator pauses for this long after its next plan.
     pub(crate) pauses_next: Option<u64>,
-    pub(crate) heard: BTreeMap<Ordinal, CachedAgentState>,
-    pub(crate) began: BTreeMap<Ordinal, (String, u64)>,
+    pub(crate) agent_states: BTreeMap<Ordinal, CachedAgentState>,
+    pub(crate) connecting_since: BTreeMap<Ordinal, (String, u64)>,
     pub(crate) refusals: BTreeMap<Ordinal, RejectedCommand>,
     pub(crate) pods: BTreeMap<Ordinal, Pod>,
     /// Its watches are synced.
     pub(crate) synced: bool,
     pub(crate) record: Record,
-    /// Since when what core names holds.
+    /// Tracks how long each timed condition has held.
     pub(crate) waits: WaitTimers,
-    pub(crate) words: String,
+    pub(crate) text: String,
 }
 
 /// The result of the leader's latest reconciliation.
@@ -66,31 +66,31 @@ pub(crate) struct Operator {
 pub(crate) struct LastPass {
     pub(crate) situation: Situation,
     pub(crate) why: String,
-    /// Settled without a break since.
+    /// Since when every plan has been `Settled`.
     pub(crate) settled_since: Option<u64>,
 }
 
 impl Operator {
     pub(crate) fn new() -> Operator {
         Operator {
-            life: 1,
+            operator_run: 1,
             paused_until: 0,
             down_until: 0,
             pauses_next: None,
-            heard: BTreeMap::new(),
-            began: BTreeMap::new(),
+            agent_states: BTreeMap::new(),
+            connecting_since: BTreeMap::new(),
             refusals: BTreeMap::new(),
             pods: BTreeMap::new(),
             synced: false,
             record: Record::default(),
             waits: WaitTimers::default(),
-            words: String::new(),
+            text: String::new(),
         }
     }
 
     pub(crate) fn crash(&mut self, until: u64) {
         *self = Operator {
-            life: self.life + 1,
+            operator_run: self.operator_run + 1,
             down_until: until,
             record: self.record.clone(),
             ..Operator::new()
@@ -120,13 +120,15 @@ impl Simulation {
         let record = self.api.record.clone();
         let operator = &mut self.operators[operator];
         for (ordinal, pod) in &pods {
-            let dialled = operator
-                .began
+            let is_connected = operator
+                .connecting_since
                 .get(ordinal)
                 .is_some_and(|(uid, _)| *uid == pod.uid);
-            if pod.process.is_some() && !dialled {
-                operator.began.insert(*ordinal, (pod.uid.clone(), now));
-                operator.heard.remove(ordinal);
+            if pod.process.is_some() && !is_connected {
+                operator
+                    .connecting_since
+                    .insert(*ordinal, (pod.uid.clone(), now));
+                operator.agent_states.remove(ordinal);
             }
         }
         operator.pods = pods;
@@ -137,15 +139,15 @@ impl Simulation {
     pub(crate) fn receive_agent_state(
         &mut self,
         operator: usize,
-        life: u64,
+        operator_run: u64,
         pod: &str,
         ordinal: Ordinal,
         agent: Agent,
     ) {
         let now = self.now;
-        if self.forward_reply(life, &agent)
+        if self.forward_reply(operator_run, &agent)
             || !self.is_operator_running(operator)
-            || self.operators[operator].life != life
+            || self.operators[operator].operator_run != operator_run
         {
             return;
         }
@@ -157,34 +159,37 @@ impl Simulation {
         {
             return;
         }
-        let changed = match operator.heard.get(&ordinal) {
+        let changed = match operator.agent_states.get(&ordinal) {
             Some(former) if former.pod == pod && is_state_unchanged(&former.agent, &agent) => {
                 former.changed
             }
             Some(_) | None => now,
         };
-        let heard = CachedAgentState {
+        let cached = CachedAgentState {
             pod: pod.to_owned(),
             agent,
             last: now,
             changed,
         };
-        operator.heard.insert(ordinal, heard);
+        operator.agent_states.insert(ordinal, cached);
     }
 
     pub(crate) fn receive_rejection(
         &mut self,
         operator: usize,
-        life: u64,
-        order: (Ordinal, &'static str, Version),
+        operator_run: u64,
+        ordinal: Ordinal,
+        command_name: &'static str,
+        version: Version,
         why: &str,
     ) {
-        let (ordinal, act, version) = order;
-        if self.forward_rejection(life, why) {
+        if self.forward_rejection(operator_run, why) {
             return;
         }
-        if self.is_operator_running(operator) && self.operators[operator].life == life {
-            let refusal = RejectedCommand::parse(act, version, why);
+        if self.is_operator_running(operator)
+            && self.operators[operator].operator_run == operator_run
+        {
+            let refusal = RejectedCommand::parse(command_name, version, why);
             self.operators[operator].refusals.insert(ordinal, refusal);
         }
     }
@@ -233,13 +238,13 @@ impl Simulation {
         if let Some(time) = self.operators[operator].pauses_next.take() {
             self.operators[operator].paused_until = self.now + time;
         }
-        let life = self.operators[operator].life;
+        let operator_run = self.operators[operator].operator_run;
         for action in actions {
             let delay = self.random_between(0, 8);
             let basis = ActionContext {
                 version: observed.record.version,
                 epoch: observed.record.epoch,
-                told: StoredTopology::from_record(&observed.record, observed.spec.replicas),
+                topology: StoredTopology::from_record(&observed.record, observed.spec.replicas),
                 acknowledge: observed.record.enforce,
                 peers: match &action {
                     Action::SendCommand { to, .. } => {
@@ -259,7 +264,7 @@ impl Simulation {
                 delay,
                 Event::Send {
                     operator,
-                    life,
+                    operator_run,
                     action,
                     basis,
                 },
@@ -310,8 +315,9 @@ impl Simulation {
             self.counters
                 .increment("errant transactions possibly acknowledged");
         }
-        self.api.by_hand.active = katazuke_core::requests::manual_fence::fenced_instances(observed);
-        if !self.api.by_hand.active.is_empty() {
+        self.api.manual_fences.active =
+            katazuke_core::requests::manual_fence::fenced_instances(observed);
+        if !self.api.manual_fences.active.is_empty() {
             self.counters.increment("passes with a fenced instance");
         }
         self.last = Some(LastPass {
@@ -329,17 +335,17 @@ impl Simulation {
                     )
                 })
                 .collect();
-            let words = format!(
+            let text = format!(
                 "{:?}: {}\n{}{}",
                 judgement.situation,
                 judgement.why,
                 instances.concat(),
                 notation::format_plan("shop", planned)
             );
-            if self.operators[operator].words != words {
-                let lines = words.trim_end().replace('\n', "\n            ");
+            if self.operators[operator].text != text {
+                let lines = text.trim_end().replace('\n', "\n            ");
                 self.trace(|| format!("operator {operator} {lines}"));
-                self.operators[operator].words = words;
+                self.operators[operator].text = text;
             }
         }
     }
@@ -348,23 +354,23 @@ impl Simulation {
     pub(crate) fn send_action(
         &mut self,
         operator: usize,
-        life: u64,
+        operator_run: u64,
         action: Action,
         basis: ActionContext,
     ) {
         let now = self.now;
-        let mind = &self.operators[operator];
-        if mind.life != life {
+        let observer = &self.operators[operator];
+        if observer.operator_run != operator_run {
             return;
         }
-        if mind.paused_until > now {
+        if observer.paused_until > now {
             self.counters.increment("actions delayed by operator pause");
             let wait = self.operators[operator].paused_until - now + self.random_between(0, 40);
             self.schedule(
                 wait,
                 Event::Send {
                     operator,
-                    life,
+                    operator_run,
                     action,
                     basis,
                 },
@@ -402,7 +408,7 @@ impl Simulation {
             version,
             epoch,
             peers,
-            told,
+            topology,
             acknowledge,
         } = basis;
         match action {
@@ -412,23 +418,23 @@ impl Simulation {
                 let Some(process) = pod.and_then(|pod| pod.process) else {
                     return;
                 };
-                let asked = ReplyTarget {
+                let reply_to = ReplyTarget {
                     operator,
-                    life: self.operators[operator].life,
+                    operator_run: self.operators[operator].operator_run,
                     ordinal: to,
-                    act: command.name(),
+                    command_name: command.name(),
                     version,
                 };
                 let since = self.now;
                 self.handle_command(PendingCommand {
-                    asked,
+                    reply_to,
                     process,
                     uuid,
                     epoch,
                     peers,
-                    told,
+                    topology,
                     acknowledge,
-                    directive: command,
+                    command,
                     since,
                 });
             }
@@ -441,7 +447,7 @@ impl Simulation {
                     self.create_pod(ordinal, generation);
                 }
             }
-            // Clients of the model go by the label.
+            // Simulated clients are routed by the role label.
             Action::SetFallbackEndpoint { .. }
             | Action::RetainPvc { .. }
             | Action::ReusePvc { .. }

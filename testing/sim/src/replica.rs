@@ -22,11 +22,11 @@ impl Server {
         self.receiver = ReceiverState::Connecting;
         self.connection = None;
         self.receiver_error = None;
-        self.heard = now;
+        self.last_received_at = now;
     }
 
-    /// CHANGE REPLICATION SOURCE with the receiver stopped. Without an applier
-    /// that runs the relay logs are deleted (fact 11).
+    /// CHANGE REPLICATION SOURCE with the receiver stopped. It deletes the relay logs unless the
+    /// applier is running (fact 11).
     pub(crate) fn change_source(&mut self, data: &mut DataDir, source: SourceConfig) {
         let moved = data
             .source

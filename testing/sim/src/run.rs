@@ -23,11 +23,11 @@ const STABLE_PERIOD_MS: u64 = 12_000;
 /// How a run ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RunVerdict {
-    /// Healthy and quiet.
+    /// Healthy and idle.
     Healthy,
-    /// Held by a named situation that the faults of this seed explain.
+    /// In a situation that the faults of this seed explain.
     Unrecovered(String),
-    /// An invariant broke, or nothing explains why it is not Healthy.
+    /// An invariant was violated, or the faults do not explain why the cluster is not Healthy.
     Violated(String),
 }
 
@@ -45,17 +45,17 @@ impl RunVerdict {
 #[derive(Debug, Clone, Default)]
 pub struct RunConfig {
     pub seed: u64,
-    /// So many instances, whatever the seed says.
+    /// Overrides the number of instances.
     pub replicas: Option<u32>,
-    /// This level, whatever the seed says.
+    /// Overrides the durability level.
     pub acknowledge: Option<DurabilityLevel>,
-    /// This story among the faults, whatever the seed says.
+    /// Overrides the fault sequence.
     pub story: Option<u32>,
-    /// This fault of the catalogue alone, done to a cluster of three.
+    /// Injects only this catalogue scenario, into a three-instance cluster.
     pub scenario: Option<&'static Scenario>,
-    /// Of the faults that the seed draws only those with these numbers; all, if none are named.
+    /// Injects only the generated faults with these indexes; `None` injects all.
     pub kept: Option<BTreeSet<usize>>,
-    /// Whether to keep what happens as lines, plans in the core's notation.
+    /// Whether to record a trace, with plans in core's notation.
     pub traced: bool,
 }
 
@@ -83,11 +83,11 @@ pub struct RunOutcome {
     pub faults: usize,
     /// Events from the first fault to the end.
     pub events: u64,
-    /// What happened on the way.
+    /// The coverage counters.
     pub tally: EventCounters,
-    /// Of everything that happened, in order.
+    /// A hash of all events, in order.
     pub hash: u64,
-    /// Lines, if asked for.
+    /// The trace, if requested.
     pub trace: Vec<String>,
 }
 
@@ -165,7 +165,7 @@ fn simulate(case: &RunConfig) -> RunOutcome {
         return take_outcome(&mut world, seed, end);
     }
     if case.scenario.is_some() {
-        // What is counted is what comes of the fault.
+        // Count only the effects of the fault.
         world.counters = EventCounters::default();
     }
     world.plan_faults(FAULT_PHASE_MS, case);
@@ -205,7 +205,8 @@ pub(crate) fn run_faults_and_recovery(
         return take_outcome(world, seed, end);
     }
     world.writing = false;
-    // One that was let in late, as after a consent, has thousands to apply.
+    // A replica that rejoined late, as after an approval, may have thousands of transactions to
+    // apply.
     for _ in 0..APPLY_ROUNDS_MAX {
         run_until_stable(world, world.now + APPLY_ROUND_MS, u64::MAX);
         if world.has_converged() {
@@ -243,7 +244,7 @@ fn bootstrap_failure(world: &Simulation) -> RunVerdict {
     ))
 }
 
-/// Runs until it is settled for `quiet`, or `until`.
+/// Runs until the cluster has been settled for `quiet` ms, or until the deadline.
 fn run_until_stable(world: &mut Simulation, until: u64, quiet: u64) -> bool {
     let began = world.now;
     while world.violation.is_none() && world.step(until) {
@@ -269,11 +270,11 @@ fn unrecovered_verdict(world: &Simulation) -> RunVerdict {
     let Some(last) = &world.last else {
         return RunVerdict::Violated("L1 Recovers: the operator never reconciled".to_owned());
     };
-    let words = format!("{:?}: {}", last.situation, last.why);
+    let text = format!("{:?}: {}", last.situation, last.why);
     if is_explained_by_faults(world, last.situation) {
-        RunVerdict::Unrecovered(words)
+        RunVerdict::Unrecovered(text)
     } else {
-        RunVerdict::Violated(format!("L1 Recovers: {words}"))
+        RunVerdict::Violated(format!("L1 Recovers: {text}"))
     }
 }
 
@@ -283,7 +284,7 @@ fn is_explained_by_faults(world: &Simulation, situation: Situation) -> bool {
     let is_forced = world.source.as_ref().is_some_and(|it| it.is_loss_accepted);
     let weak = !world.unacknowledged_commits.is_empty() || is_forced;
     match situation {
-        // A disk is gone, and with it what a proof would need (sections 3 and 6).
+        // A lost disk had the data needed to prove a failover lossless (sections 3 and 6).
         Situation::Blocked
         | Situation::AckedDataMissing
         | Situation::AckedDataUncertain

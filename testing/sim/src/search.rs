@@ -11,15 +11,15 @@ const BATCH_SIZE: u64 = 16;
 /// The seeds to run and the invariants to look for.
 #[derive(Debug, Clone, Default)]
 pub struct SearchOptions {
-    /// So many seeds at most.
+    /// The maximum number of seeds.
     pub seeds: u64,
-    /// The first of them.
+    /// The first seed.
     pub first: u64,
-    /// So many instances in every world.
+    /// Overrides the number of instances.
     pub replicas: Option<u32>,
-    /// This level in every world.
+    /// Overrides the durability level.
     pub acknowledge: Option<DurabilityLevel>,
-    /// This row of faults in every world (testing/sim/src/fault_sequences.rs).
+    /// Overrides the fault sequence (testing/sim/src/fault_sequences.rs).
     pub story: Option<u32>,
     /// Numbers of the invariants that count (`I1`); all, if none are named.
     pub invariants: Vec<String>,
@@ -36,20 +36,20 @@ pub struct SearchResult {
 }
 
 /// Runs seeds until one violates a target invariant, then shrinks that run.
-pub fn find_violation(quarry: &SearchOptions, threads: u64) -> SearchResult {
+pub fn find_violation(options: &SearchOptions, threads: u64) -> SearchResult {
     let mut hunt = SearchResult {
         seeds: 0,
         others: Vec::new(),
         caught: None,
     };
-    while hunt.seeds < quarry.seeds {
-        let from = quarry.first + hunt.seeds;
-        let count = BATCH_SIZE.min(quarry.seeds - hunt.seeds);
+    while hunt.seeds < options.seeds {
+        let from = options.first + hunt.seeds;
+        let count = BATCH_SIZE.min(options.seeds - hunt.seeds);
         hunt.seeds += count;
-        for (seed, broken) in run_batch(quarry, from, count, threads.max(1)) {
-            if is_target_invariant(quarry, &broken) {
-                hunt.seeds = seed - quarry.first + 1;
-                hunt.caught = shrink(&run_config(quarry, seed));
+        for (seed, broken) in run_batch(options, from, count, threads.max(1)) {
+            if is_target_invariant(options, &broken) {
+                hunt.seeds = seed - options.first + 1;
+                hunt.caught = shrink(&run_config(options, seed));
                 return hunt;
             }
             if hunt.others.iter().all(|(_, known)| *known != broken) {
@@ -60,27 +60,27 @@ pub fn find_violation(quarry: &SearchOptions, threads: u64) -> SearchResult {
     hunt
 }
 
-fn run_config(quarry: &SearchOptions, seed: u64) -> RunConfig {
+fn run_config(options: &SearchOptions, seed: u64) -> RunConfig {
     RunConfig {
-        replicas: quarry.replicas,
-        acknowledge: quarry.acknowledge,
-        story: quarry.story,
+        replicas: options.replicas,
+        acknowledge: options.acknowledge,
+        story: options.story,
         ..RunConfig::from_seed(seed)
     }
 }
 
-fn is_target_invariant(quarry: &SearchOptions, broken: &str) -> bool {
+fn is_target_invariant(options: &SearchOptions, broken: &str) -> bool {
     let number = broken.split(' ').next().unwrap_or_default();
-    quarry.invariants.is_empty() || quarry.invariants.iter().any(|wanted| wanted == number)
+    options.invariants.is_empty() || options.invariants.iter().any(|wanted| wanted == number)
 }
 
 /// Returns the violations in a batch, sorted by seed.
-fn run_batch(quarry: &SearchOptions, from: u64, count: u64, threads: u64) -> Vec<(u64, String)> {
+fn run_batch(options: &SearchOptions, from: u64, count: u64, threads: u64) -> Vec<(u64, String)> {
     let some = |part: u64| {
         let seeds = (from..from + count).filter(move |seed| seed % threads == part);
         seeds
             .filter_map(|seed| {
-                let end = run_config(quarry, seed).run().end;
+                let end = run_config(options, seed).run().end;
                 Some((seed, end.violated_invariant()?.to_owned()))
             })
             .collect::<Vec<_>>()

@@ -11,13 +11,13 @@ const STALL_THRESHOLD_MS: u64 = 5_000;
 /// Tracks how long each condition that needs a correction has lasted.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct SemiSyncMonitor {
-    /// Commits wait although there are ackers: at which end of the binlog.
+    /// The binlog position and time at which commits began to wait despite connected replicas.
     stuck: Option<(usize, u64)>,
-    /// A source that follows another.
+    /// Since when a replica has had source semi-sync enabled.
     former_source: Option<u64>,
-    /// The first commit that waits, by its place in the log, since when.
+    /// The log index of the first waiting commit, and since when it has waited.
     first: Option<(usize, u64)>,
-    /// As its agent tells it.
+    /// Whether the agent reports the commits as stalled.
     pub(crate) stalled: bool,
 }
 

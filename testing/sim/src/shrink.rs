@@ -48,7 +48,7 @@ pub fn shrink(case: &RunConfig) -> Option<Counterexample> {
     })
 }
 
-/// The first fault, from the last on, without which the same invariant breaks.
+/// Removes the last fault without which the same invariant is still violated.
 fn remove_one_fault(
     case: &RunConfig,
     kept: &BTreeSet<usize>,

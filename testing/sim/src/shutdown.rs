@@ -31,39 +31,39 @@ impl Simulation {
         }
         match then {
             AfterFreeze::Nothing => {}
-            AfterFreeze::Answer(asked) => self.reply_to_freeze(id, &asked, may),
-            AfterFreeze::Shutdown(asked) => {
+            AfterFreeze::Answer(reply_to) => self.reply_to_freeze(id, &reply_to, may),
+            AfterFreeze::Shutdown(reply_to) => {
                 if may {
                     self.shut_down(id);
                 } else {
                     self.kill_mysqld(id);
                 }
-                if let Some(asked) = asked {
-                    self.mark_applied(id, asked.version);
-                    self.send_reply(&asked, id);
+                if let Some(reply_to) = reply_to {
+                    self.mark_applied(id, reply_to.version);
+                    self.send_reply(&reply_to, id);
                 }
             }
         }
     }
 
-    fn reply_to_freeze(&mut self, id: usize, asked: &ReplyTarget, may: bool) {
+    fn reply_to_freeze(&mut self, id: usize, reply_to: &ReplyTarget, may: bool) {
         if !may {
             self.counters.increment("commands rejected");
             self.trace(|| {
                 format!(
                     "shop-{} cannot become read-only: commits are waiting",
-                    asked.ordinal
+                    reply_to.ordinal
                 )
             });
-            self.send_rejection(asked, "commits are waiting".to_owned());
+            self.send_rejection(reply_to, "commits are waiting".to_owned());
             return;
         }
         if let Some((server, _)) = self.server_and_data(id) {
             server.serving = None;
         }
-        self.trace(|| format!("shop-{} is read-only", asked.ordinal));
-        self.mark_applied(id, asked.version);
-        self.send_reply(asked, id);
+        self.trace(|| format!("shop-{} is read-only", reply_to.ordinal));
+        self.mark_applied(id, reply_to.version);
+        self.send_reply(reply_to, id);
     }
 
     /// Models SIGTERM: waiting commits return success (fact 5) and a Stop event is written.

@@ -1,73 +1,35 @@
 //! Models the agent commands that run SQL. Each checks its precondition when it executes.
 
 use gtid::{GtidSet, Uuid};
-use katazuke_core::AgentCommand;
 use katazuke_core::observed::{ReadPolicy, ReceiverState, SourceState};
 use katazuke_core::record::{Epoch, Ordinal, Version};
 
 use crate::agent::{Outcome, PendingCommand};
 use crate::disk::SourceConfig;
-use crate::mysqld::{AfterFreeze, CommitOrigin};
+use crate::mysqld::CommitOrigin;
 use crate::standby;
 use crate::world::Simulation;
 
 impl Simulation {
-    pub(crate) fn execute_sql_command(&mut self, order: &PendingCommand) -> Outcome {
-        let id = order.process;
-        match &order.directive {
-            AgentCommand::StartReplication {
-                source,
-                source_uuid,
-                within,
-            } => self.start_replication(id, *source, *source_uuid, within),
-            AgentCommand::Admit { source_uuid } => self.enable_acks(id, *source_uuid),
-            AgentCommand::Promote { until, k } => self.promote(id, until, *k),
-            AgentCommand::SemiSync { k } => self.set_semi_sync(id, *k),
-            AgentCommand::Open { k } => self.enable_writes(order, *k),
-            AgentCommand::Freeze {
-                wait_milliseconds, ..
-            } => self.begin_freeze(
-                id,
-                AfterFreeze::Answer(order.asked.clone()),
-                *wait_milliseconds,
-            ),
-            AgentCommand::DiscardRelayLogs { kept } => self.discard_relay_logs(id, kept),
-            AgentCommand::CatchUp => {
-                if let Some((server, data)) = self.server_and_data(id) {
-                    server.applier = data.source.is_some();
-                }
-                Outcome::Done
-            }
-            AgentCommand::OpenReads => self.enable_reads(id),
-            AgentCommand::ServeReads | AgentCommand::CloseReads => {
-                let serve = matches!(order.directive, AgentCommand::ServeReads);
-                let Some((server, data)) = self.server_and_data(id) else {
-                    return Outcome::Failed;
-                };
-                if serve && !(data.source.is_some() && server.applier && server.read_only) {
-                    return Outcome::Refused("not replicating".to_owned());
-                }
-                server.offline = !serve;
-                Outcome::Done
-            }
-            AgentCommand::CommitEmpty { gtids } => self.commit_empty(id, gtids),
-            AgentCommand::EnsureApp => self.ensure_app_account(id),
-            AgentCommand::Enforce | AgentCommand::RevertSettings { .. } => Outcome::Done,
-            AgentCommand::Initialize
-            | AgentCommand::DropArchive { .. }
-            | AgentCommand::Clone { .. }
-            | AgentCommand::Boot
-            | AgentCommand::Resume
-            | AgentCommand::RenewUuid
-            | AgentCommand::Fence
-            | AgentCommand::FenceSelf
-            | AgentCommand::Stop
-            | AgentCommand::TruncateBinlog { .. }
-            | AgentCommand::Discard { .. } => Outcome::Failed,
+    pub(crate) fn start_applier(&mut self, id: usize) -> Outcome {
+        if let Some((server, data)) = self.server_and_data(id) {
+            server.applier = data.source.is_some();
         }
+        Outcome::Done
     }
 
-    fn enable_reads(&mut self, id: usize) -> Outcome {
+    pub(crate) fn set_replica_online(&mut self, id: usize, online: bool) -> Outcome {
+        let Some((server, data)) = self.server_and_data(id) else {
+            return Outcome::Failed;
+        };
+        if online && !(data.source.is_some() && server.applier && server.read_only) {
+            return Outcome::Refused("not replicating".to_owned());
+        }
+        server.offline = !online;
+        Outcome::Done
+    }
+
+    pub(crate) fn enable_reads(&mut self, id: usize) -> Outcome {
         if self.config.reads == ReadPolicy::Strict {
             let why = "reads were enabled early although the read policy is Strict".to_owned();
             self.report_violation("I9 StrictReadsWait", why);
@@ -83,7 +45,7 @@ impl Simulation {
         Outcome::Done
     }
 
-    fn ensure_app_account(&mut self, id: usize) -> Outcome {
+    pub(crate) fn ensure_app_account(&mut self, id: usize) -> Outcome {
         let Some((server, data)) = self.server_and_data(id) else {
             return Outcome::Failed;
         };
@@ -102,7 +64,7 @@ impl Simulation {
         Outcome::Done
     }
 
-    fn start_replication(
+    pub(crate) fn start_replication(
         &mut self,
         id: usize,
         source: Ordinal,
@@ -129,7 +91,7 @@ impl Simulation {
         if same && server.receiver == ReceiverState::Yes && server.applier && !server.acks_on {
             return Outcome::Done;
         }
-        // A source that becomes a replica stops being one, which answers OK to waiters.
+        // Becoming a replica disables source semi-sync, which would confirm the waiting commits.
         if data.source.is_none() && !server.waiting.is_empty() {
             return Outcome::Refused("commits are waiting for acknowledgements".to_owned());
         }
@@ -153,7 +115,7 @@ impl Simulation {
         Outcome::Done
     }
 
-    fn enable_acks(&mut self, id: usize, uuid: Uuid) -> Outcome {
+    pub(crate) fn enable_acks(&mut self, id: usize, uuid: Uuid) -> Outcome {
         let now = self.now;
         let Some((server, data)) = self.server_and_data(id) else {
             return Outcome::Failed;
@@ -172,7 +134,7 @@ impl Simulation {
         Outcome::Done
     }
 
-    fn promote(&mut self, id: usize, until: &GtidSet, k: u32) -> Outcome {
+    pub(crate) fn promote(&mut self, id: usize, until: &GtidSet, k: u32) -> Outcome {
         let Some((server, data)) = self.server_and_data(id) else {
             return Outcome::Failed;
         };
@@ -199,29 +161,29 @@ impl Simulation {
             return Outcome::Failed;
         };
         server.k = (k > 0).then_some(k);
-        server.by_hand = false;
+        server.semi_sync_overridden = false;
         let serves = server.serving;
         if k == 0
             && let (Some(epoch), Some(volume)) = (serves, self.volume_of_mut(id))
         {
-            // Noted before it is off (fo-5).
-            volume.noted.not_strict.insert(epoch);
-            volume.noted.not_strict.insert(volume.noted.epoch);
+            // The `notStrict` mark is persisted before semi-sync is disabled (fo-5).
+            volume.persisted.not_strict.insert(epoch);
+            volume.persisted.not_strict.insert(volume.persisted.epoch);
         }
-        let noted = self
+        let persisted = self
             .volume_of(id)
-            .map_or(Epoch(0), |volume| volume.noted.epoch);
+            .map_or(Epoch(0), |volume| volume.persisted.epoch);
         if let Some((server, _)) = self.server_and_data(id)
             && server.serving.is_some()
         {
-            server.serving = Some(noted);
+            server.serving = Some(persisted);
         }
         self.release(id);
         Outcome::Done
     }
 
-    fn enable_writes(&mut self, order: &PendingCommand, k: u32) -> Outcome {
-        self.enable_writes_at_version(order.process, order.asked.version, order.epoch, k)
+    pub(crate) fn enable_writes(&mut self, pending: &PendingCommand, k: u32) -> Outcome {
+        self.enable_writes_at_version(pending.process, pending.reply_to.version, pending.epoch, k)
     }
 
     /// Shared by the command and by autonomous resume, which uses the last known version.
@@ -250,9 +212,11 @@ impl Simulation {
         if k == 0
             && let Some(volume) = self.volume_of_mut(id)
         {
-            volume.noted.not_strict.insert(epoch);
+            volume.persisted.not_strict.insert(epoch);
         }
-        let topology = self.volume_of(id).and_then(|it| it.noted.told.as_ref());
+        let topology = self
+            .volume_of(id)
+            .and_then(|it| it.persisted.topology.as_ref());
         let is_standby = topology.is_some_and(|topology| topology.standby);
         let Some((server, data)) = self.server_and_data(id) else {
             return Outcome::Failed;
@@ -273,7 +237,7 @@ impl Simulation {
         Outcome::Done
     }
 
-    fn discard_relay_logs(&mut self, id: usize, kept: &GtidSet) -> Outcome {
+    pub(crate) fn discard_relay_logs(&mut self, id: usize, kept: &GtidSet) -> Outcome {
         let Some((server, data)) = self.server_and_data(id) else {
             return Outcome::Failed;
         };

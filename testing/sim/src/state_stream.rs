@@ -11,9 +11,9 @@ impl Simulation {
     /// Returns the state that an agent currently reports.
     pub(crate) fn agent_state(&self, id: usize) -> Option<Agent> {
         let process = self.process(id)?;
-        let noted = if self.owns_volume(id) {
+        let persisted = if self.owns_volume(id) {
             self.volume_of(id)
-                .map(|volume| volume.noted.clone())
+                .map(|volume| volume.persisted.clone())
                 .unwrap_or_default()
         } else {
             AgentRecord::default()
@@ -26,31 +26,31 @@ impl Simulation {
         };
         Some(Agent {
             incarnation: self.incarnation(id),
-            seen_version: noted.version,
-            self_fenced: noted.self_fenced,
-            stored_record: noted.stored_topology(),
-            not_strict: noted.not_strict,
+            seen_version: persisted.version,
+            self_fenced: persisted.self_fenced,
+            stored_record: persisted.stored_topology(),
+            not_strict: persisted.not_strict,
             volume: process.volume.clone(),
-            mysqld: match (&process.mysqld, &process.said) {
+            mysqld: match (&process.mysqld, &process.reported) {
                 (Mysqld::Starting { .. }, _)
                 | (Mysqld::Running(_), ObservedMysqld::Stopped { .. }) => ObservedMysqld::Starting,
-                (Mysqld::Gated | Mysqld::Running(_), said) => said.clone(),
+                (Mysqld::Gated | Mysqld::Running(_), reported) => reported.clone(),
             },
             no_op_gtids: self.proven_no_op_gtids(id),
             terminating: process.terminating,
-            // The real one has its turn and no job.
+            // The real agent truncates within the command, without a job.
             job: (process.job.as_ref())
                 .filter(|job| job.name != "Trim")
                 .map(|job| Job::parse(job.name)),
             job_failure: process.job_failure.clone(),
-            archives: Vec::new(), // how long one is kept is not modelled
+            archives: Vec::new(), // retention is not modeled
             unchanged_milliseconds: 0,
             unresponsive_milliseconds: unanswered,
             source_silent_milliseconds: server
                 .filter(|_| follows)
-                .map(|server| self.now.saturating_sub(server.heard)),
+                .map(|server| self.now.saturating_sub(server.last_received_at)),
             disk_space: self.disk_space(id),
-            fsync_latency: None, // how long a write takes is not modelled
+            fsync_latency: None, // latency is not modeled
             resumed_autonomously: None,
         })
     }
@@ -85,7 +85,7 @@ impl Simulation {
             ) {
                 continue;
             }
-            let life = self.operators[operator].life;
+            let operator_run = self.operators[operator].operator_run;
             let delay = match self.rng.u32(0..12) {
                 0 => self.random_between(50, 700),
                 _ => self.random_between(1, 8),
@@ -101,7 +101,7 @@ impl Simulation {
                 delay,
                 Event::Reply {
                     operator,
-                    life,
+                    operator_run,
                     pod: pod.clone(),
                     ordinal,
                     agent,

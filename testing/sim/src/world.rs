@@ -58,11 +58,11 @@ pub(crate) struct Simulation {
     pub(crate) reports_lag: bool,
     /// Acknowledged by k members.
     pub(crate) acknowledged: GtidSet,
-    /// Answered OK without (facts 5 and 6).
+    /// Commits that returned success without k acknowledgements (facts 5 and 6).
     pub(crate) unacknowledged_commits: GtidSet,
     /// Transactions that clients read on a serving primary.
     pub(crate) read: GtidSet,
-    /// What a human let go on one server.
+    /// Transactions whose discard an administrator approved on one server.
     pub(crate) approved_discards: GtidSet,
     pub(crate) faults_until: u64,
     pub(crate) full_until: BTreeMap<Ordinal, u64>,
@@ -75,10 +75,10 @@ pub(crate) struct Simulation {
     pub(crate) trace: Option<Vec<String>>,
     pub(crate) hash: u64,
     pub(crate) violation: Option<String>,
-    /// Servers that were opened, by their uuid: at which version of the record.
+    /// The HA record version at which each server was made writable.
     pub(crate) opened: BTreeMap<gtid::Uuid, Version>,
     pub(crate) disks_lost: u32,
-    /// Hashes of the pictures that were judged, if they are counted.
+    /// The hashes of the judged states, if they are collected.
     pub(crate) states: Option<std::collections::BTreeSet<u64>>,
     /// The last reconciliation pass of the operator leader.
     pub(crate) last: Option<crate::operator::LastPass>,
@@ -158,7 +158,7 @@ impl Simulation {
         self.rng.u64(from..=to)
     }
 
-    /// One event; `false` when there is none before `until`.
+    /// Processes one event. Returns `false` if there is none before `until`.
     pub(crate) fn step(&mut self, until: u64) -> bool {
         let Some(entry) = self.queue.first_entry() else {
             return false;
@@ -182,7 +182,7 @@ impl Simulation {
         self.hash = (self.hash ^ value).wrapping_mul(0x0000_0100_0000_01b3);
     }
 
-    // Words.
+    // Tracing.
 
     pub(crate) fn trace(&mut self, line: impl FnOnce() -> String) {
         let now = self.now;
@@ -307,18 +307,18 @@ impl Simulation {
             terminating: false,
             job: None,
             job_failure: None,
-            obeyed: Version(0),
+            applied_version: Version(0),
             mysqld: Mysqld::Gated,
             failed_starts: 0,
-            said: Process::gated_state(),
+            reported: Process::gated_state(),
             volume: ObservedVolume::Locked,
             round: 0,
             published: 0,
-            asking: None,
+            poll_in_progress: None,
             answered: self.now,
             arrives: [0; 2],
-            followed: self.now,
-            questions: None,
+            subscribed_at: self.now,
+            peer_poll: None,
         });
         self.try_lock(id);
         self.schedule(20, Event::StateReport(id));
@@ -333,9 +333,9 @@ impl Simulation {
         };
         if volume.lock.is_none() {
             volume.lock = Some(id);
-            let said = volume.observed_state();
+            let reported = volume.observed_state();
             if let Some(process) = self.process_mut(id) {
-                process.volume = said;
+                process.volume = reported;
             }
         } else if volume.lock != Some(id) {
             self.counters.increment("volume locked by a previous agent");
@@ -345,15 +345,15 @@ impl Simulation {
     /// Kills mysqld. Its writes remain in the page cache.
     pub(crate) fn kill_mysqld(&mut self, id: usize) {
         self.record_prepared_transactions(id);
-        let said = self.volume_of(id).map(Volume::observed_state);
+        let reported = self.volume_of(id).map(Volume::observed_state);
         let Some(process) = self.process_mut(id) else {
             return;
         };
         process.mysqld = Mysqld::Gated;
-        process.said = Process::gated_state();
-        process.asking = None;
-        if let Some(said) = said {
-            process.volume = said;
+        process.reported = Process::gated_state();
+        process.poll_in_progress = None;
+        if let Some(reported) = reported {
+            process.volume = reported;
         }
     }
 
@@ -383,11 +383,11 @@ impl Simulation {
 
     /// Kills the whole container.
     pub(crate) fn kill_process(&mut self, id: usize) {
-        let is_undone = self.owns_volume(id)
+        let is_rolling_back = self.owns_volume(id)
             && self
                 .volume_of(id)
-                .is_some_and(|volume| volume.undo.is_some());
-        if is_undone {
+                .is_some_and(|volume| volume.rollback.is_some());
+        if is_rolling_back {
             self.counters.increment("rollbacks interrupted");
         }
         self.kill_mysqld(id);

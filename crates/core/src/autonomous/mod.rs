@@ -44,7 +44,6 @@ pub struct StoredTopology {
     pub watermark: GtidSet,
     /// The ID of the transition in progress, if any.
     pub transition: Option<String>,
-    /// The cluster is a standby.
     pub standby: bool,
 }
 
@@ -78,7 +77,6 @@ pub struct LocalInstance {
     pub fenced_version: Option<Version>,
     /// A local reason to stay stopped, such as a `Stop` command or a terminating Pod.
     pub blocked_reason: Option<String>,
-    /// The state of the local mysqld.
     pub mysqld: LocalMysqld,
 }
 
@@ -124,7 +122,6 @@ pub struct PeerReport {
     /// The highest persisted record version, read after the other fields. A fence is persisted
     /// before it takes effect, so they predate any fence with a higher version.
     pub seen_version: Version,
-    /// The server UUID.
     pub uuid: Option<Uuid>,
     /// The executed and retrieved GTIDs (R), if known.
     pub received: Option<GtidSet>,
@@ -136,7 +133,6 @@ pub struct PeerReport {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PeerReplication {
     pub source: Uuid,
-    /// The state of the receiver thread.
     pub receiver: ReceiverState,
     /// rpl_semi_sync_replica_enabled.
     pub semi_sync_enabled: bool,

@@ -34,7 +34,6 @@ pub struct Condition {
     pub status: Option<bool>,
     /// A CamelCase reason from a fixed list.
     pub reason: &'static str,
-    /// The human-readable message.
     pub message: String,
 }
 

@@ -73,22 +73,13 @@ fn action_line(cluster: &str, action: &Action) -> String {
     }
 }
 
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "other commands print only their name"
+)]
 fn format_command(command: &AgentCommand) -> String {
     let name = command.name();
     match command {
-        AgentCommand::Initialize
-        | AgentCommand::Boot
-        | AgentCommand::Resume
-        | AgentCommand::RenewUuid
-        | AgentCommand::Fence
-        | AgentCommand::FenceSelf
-        | AgentCommand::CatchUp
-        | AgentCommand::ServeReads
-        | AgentCommand::OpenReads
-        | AgentCommand::CloseReads
-        | AgentCommand::Stop
-        | AgentCommand::EnsureApp
-        | AgentCommand::Enforce => name.to_owned(),
         AgentCommand::Clone { donor, .. } => format!("{name} donor={donor}"),
         AgentCommand::StartReplication { source, within, .. } => {
             format!("{name} source={source} within={}", format_gtids(within))
@@ -115,6 +106,7 @@ fn format_command(command: &AgentCommand) -> String {
             "{name} {archive} {} older-than={older_than_seconds}s",
             format_gtids(gtids)
         ),
+        _ => name.to_owned(),
     }
 }
 

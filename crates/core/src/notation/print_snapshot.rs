@@ -300,7 +300,7 @@ fn write_retention(line: &mut LineBuilder, kept: &RetentionMark) {
 fn instance_line(observed: &Observed, ordinal: Ordinal, instance: &Instance) -> LineBuilder {
     let Instance {
         pod: seen_pod,
-        pvc: seen_claim,
+        pvc: seen_pvc,
         agent: seen_agent,
         rejection,
     } = instance;
@@ -320,7 +320,7 @@ fn instance_line(observed: &Observed, ordinal: Ordinal, instance: &Instance) -> 
         (Seen::Absent, Seen::Present(_) | Seen::Unknown(_)) => line.flag("podless"),
         (Seen::Unknown(failure), _) => line.comment(format!("Pod not seen: {}", failure.reason)),
     }
-    match seen_claim {
+    match seen_pvc {
         Seen::Present(seen) => write_pvc(&mut line, seen),
         Seen::Absent => line.flag("no-claim"),
         Seen::Unknown(failure) => line.comment(format!("claim not seen: {}", failure.reason)),

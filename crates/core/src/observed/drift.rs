@@ -7,7 +7,6 @@ use crate::record::Ordinal;
 /// A variable that differs from its forced value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SettingDrift {
-    /// The variable name.
     pub name: String,
     /// Value at run time.
     pub actual: String,

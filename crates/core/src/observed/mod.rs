@@ -82,9 +82,7 @@ impl<T> Seen<T> {
 /// The snapshot of a cluster for one pass.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Observed {
-    /// The cluster's name.
     pub cluster: String,
-    /// The cluster's namespace.
     pub namespace: String,
     /// The validated spec, without deferred changes.
     pub spec: Spec,
@@ -104,7 +102,6 @@ pub struct Observed {
     pub is_rolling_out: bool,
     /// The approval annotations.
     pub approvals: Vec<Approval>,
-    /// The manually fenced instances.
     pub manual_fences: ManualFences,
     /// Unrecognized annotation keys, without the `mysql.katazuke.dev/` prefix.
     pub unknown_annotations: Vec<String>,
@@ -137,7 +134,6 @@ pub struct Pod {
     pub deleting: bool,
     /// All containers have terminated permanently, or the node is declared out of service.
     pub terminated: bool,
-    /// The current role label.
     pub role: Option<Role>,
     /// The Pod was created from an outdated spec.
     pub outdated: bool,
@@ -182,7 +178,6 @@ impl Pod {
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Pvc {
     pub uid: String,
-    /// The volume generation.
     pub generation: u32,
     /// The instance has served clients from this volume before.
     pub served: bool,
@@ -207,9 +202,7 @@ pub struct Agent {
     pub self_fenced: Option<Version>,
     /// Epochs in which commits may have been confirmed without k acknowledgements.
     pub not_strict: BTreeSet<Epoch>,
-    /// The state of the data volume.
     pub volume: Volume,
-    /// The state of the mysqld process.
     pub mysqld: Mysqld,
     /// Transactions that originated on this server and are proven to change no data.
     pub no_op_gtids: GtidSet,
@@ -305,7 +298,6 @@ pub enum RollbackMethod {
 /// One of the last binlog files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BinlogSummary {
-    /// Its GTIDs.
     pub gtids: GtidSet,
     /// The same GTIDs in file order, one interval each; empty if the agent does not report it.
     pub order: Vec<GtidSet>,

@@ -98,7 +98,6 @@ pub enum ReceiverState {
 pub struct Replication {
     /// The source's server UUID.
     pub source: Option<Uuid>,
-    /// The state of the receiver thread.
     pub receiver: ReceiverState,
     /// The applier thread is running.
     pub applier: bool,

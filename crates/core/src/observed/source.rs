@@ -16,7 +16,6 @@ pub enum SourceRequest {
 /// What an open standby primary reports about its source.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceLink {
-    /// The state of replication.
     pub state: SourceState,
     /// The replication lag, rounded down.
     pub lag_seconds: u64,

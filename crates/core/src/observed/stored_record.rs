@@ -12,7 +12,6 @@ pub enum StoredRecord {
     OtherCluster,
     /// The record as carried by a command of that version.
     Record {
-        /// The replication topology.
         topology: Box<StoredTopology>,
         /// The durability level sent to the servers.
         enforce: DurabilityLevel,

@@ -11,7 +11,6 @@ use crate::record::{Ordinal, Record, VolumeGeneration};
 pub struct UnusedPvc {
     /// The instance that used the PVC.
     pub ordinal: Ordinal,
-    /// The volume generation.
     pub generation: u32,
     pub uid: String,
     /// The retention annotations, if present.
@@ -33,7 +32,6 @@ pub struct RetentionMark {
     pub since: String,
     /// The time since then; `None` if the timestamp is invalid or in the future.
     pub age_seconds: Option<u64>,
-    /// The reason for retaining the PVC.
     pub reason: RetentionReason,
 }
 

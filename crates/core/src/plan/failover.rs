@@ -1,5 +1,44 @@
-//! Fences the semi-sync replicas, elects a primary and records it (fo-1 to fo-5). The old primary
-//! need not respond; its data is checked when it rejoins (section 8).
+//! Replaces a failed primary without losing an acknowledged commit.
+//!
+//! # One failover
+//!
+//! shop-0 is the primary. A commit waits for k = 1 acknowledgement from the semi-sync replicas
+//! shop-1 and shop-2, and the HA record is at version 7, epoch 2. shop-0 has written transactions
+//! 1-12 when its node becomes unreachable. shop-1 has received 1-11, and shop-2 only 1-10. Clients
+//! have thus seen at most 1-11 commit, and 12 is still waiting.
+//!
+//! Each step takes at least one pass and starts from the record and the agents' reports, so another
+//! operator can take over at any point.
+//!
+//! 1. **Suspect.** shop-0's agent is silent, and neither replica has had a heartbeat for
+//!    `silenceSeconds` ([`detect_failure`]). shop-0 may still be running behind a partition. No
+//!    later step assumes otherwise, so a false suspicion costs only downtime.
+//! 2. **Record the intent.** [`begin`] writes version 8 with a `Fencing` transition. An agent that
+//!    has seen version 8 rejects older commands, so a delayed one cannot undo the next step.
+//! 3. **Fence.** Both replicas stop their receivers, and only then report their GTIDs. One would not
+//!    be enough, because the other could keep acknowledging. With |K|−k+1 members fenced, fewer
+//!    than k remain, so shop-0 cannot confirm another commit. For the same reason, every commit that
+//!    it did confirm is on a fenced member. [`Fenced`] is the proof. A member that may have lost its
+//!    relay log, as in a node reboot, does not count. Without the quorum the cluster is `Blocked`,
+//!    and no timeout overrides that.
+//! 4. **Elect.** shop-1's set contains those of all fenced members, and thus every acknowledged
+//!    commit of this epoch. It also contains the watermark, which covers earlier epochs. [`elect`]
+//!    chooses shop-1, which first applies its relay log, because the promotion deletes it.
+//! 5. **Record the new primary.** [`record_new_primary`] writes version 9, epoch 3, with shop-1 as
+//!    the primary, 1-11 as the watermark and shop-0 as deposed. Until this write, the failover can
+//!    be aborted if shop-0 returns. The write is a compare-and-swap, so two operators cannot record
+//!    different primaries. shop-2 leaves the semi-sync set: it lacks 11, so it could not stand in
+//!    for shop-1 in another failover.
+//! 6. **Promote.** [`super::primary::promote`] makes shop-1 a semi-sync source and points shop-2 at
+//!    it. shop-2 catches up, is recorded as a member and only then starts to acknowledge. Writes are
+//!    enabled once it has everything, so that no client reads a row that only one server has.
+//! 7. **Rejoin.** When shop-0 returns, a mysqld that is still running is killed, because a clean
+//!    shutdown would confirm 12 to its client. The agent reads the binlog before crash recovery can
+//!    commit anything. 12 is beyond what shop-1 started with, and every commit of epoch 2 waited for
+//!    an acknowledgement, so no client saw it succeed. [`super::join`] has it saved and truncated,
+//!    and shop-0 becomes a replica under a new server UUID.
+//!
+//! docs/clustering.md specifies these steps as fo-0 to fo-7, with their special cases.
 
 use super::PlanBuilder;
 use crate::action::AgentCommand;
@@ -36,7 +75,8 @@ pub(super) fn plan(observed: &Observed) -> PlanBuilder {
     steps
 }
 
-/// Starts a failover (fo-1), also when the primary fails during a switchover or promotion.
+/// Starts a failover, also when the primary fails during a switchover or promotion. Recording it
+/// first gives the fences a new version, so that no delayed command can restart a receiver (fo-1).
 pub(super) fn begin(observed: &Observed) -> Option<Record> {
     let from = observed.record.primary_ordinal()?;
     let next = observed.record.next();
@@ -51,7 +91,6 @@ pub(super) fn begin(observed: &Observed) -> Option<Record> {
             to: None,
             out: Vec::new(),
         }),
-        epoch: next.epoch,
         ..next
     })
 }
@@ -85,8 +124,13 @@ fn fence_candidates(observed: &Observed, transition: &Transition, steps: &mut Pl
 
 /// Every instance that could be elected.
 fn electable_members(observed: &Observed) -> Vec<Member> {
-    let members = observed.record.ackers.iter().cloned();
-    members.chain(electable_non_members(observed)).collect()
+    observed
+        .record
+        .ackers
+        .iter()
+        .cloned()
+        .chain(electable_non_members(observed))
+        .collect()
 }
 
 /// Fences the given members and the old primary.
@@ -107,6 +151,8 @@ pub(super) fn fence_all(
             steps.send(observed, member.ordinal, AgentCommand::Fence);
         }
     }
+    // Safety does not depend on this command, but it ends the sessions that still use the old
+    // primary.
     if let Some(primary) = &observed.record.primary
         && observed
             .agent(primary.ordinal)
@@ -147,7 +193,8 @@ fn run_election(
     }
 }
 
-/// Records the new primary in one write, the point of no return (fo-5).
+/// Records the new primary in one write, the point of no return (fo-5). The `deposed` entry keeps
+/// the old primary from being elected until it is verified, and later justifies its rollback.
 fn record_new_primary(observed: &Observed, candidate: &Candidate) -> Option<Record> {
     let old = observed.record.primary.as_ref()?;
     let next = observed.record.next();
@@ -181,6 +228,7 @@ fn record_new_primary(observed: &Observed, candidate: &Candidate) -> Option<Reco
             out: Vec::new(),
         }),
         primary: Some(to),
+        // Only members that have the whole watermark stay. The others rejoin through admission.
         ackers: candidate
             .ackers
             .iter()
@@ -201,8 +249,8 @@ fn may_abort(observed: &Observed, primary: &Member) -> bool {
     alive || (resumes && check_restart_in_place(observed, primary).is_ok())
 }
 
-/// Ends the failover and keeps the primary.
-fn abort(observed: &Observed) -> Record {
+/// Ends a failover or switchover and keeps the primary.
+pub(super) fn abort(observed: &Observed) -> Record {
     let next = observed.record.next();
     // Keep an epoch with unreplicated commits until k members hold them. A new epoch would hide its
     // `notStrict` mark.

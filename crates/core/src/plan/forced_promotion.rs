@@ -11,7 +11,6 @@ use crate::record::{
 use crate::replication::semisync::{FencedMember, desired_acks, fenced_member, replica_ordinals};
 use crate::requests::approval::PromotionApproval;
 
-/// Adds the next step of the promotion.
 pub(super) fn plan(
     observed: &Observed,
     transition: &Transition,

@@ -5,14 +5,14 @@
 use super::PlanBuilder;
 use super::primary::{is_clone_running, select_donor};
 use crate::action::{Action, AgentCommand};
-use crate::observed::{ClientAccess, Observed, RebuildPolicy, Seen};
+use crate::observed::{ClientAccess, Observed, RebuildPolicy, Seen, Server};
 use crate::reason::PodDeletionCause;
 use crate::record::{Epoch, Member, Ordinal, Record, TransitionPhase};
 use crate::replication::classified::Classified;
 use crate::replication::membership::is_acker_or_rejoining;
 use crate::replication::no_op_gtids::allowed_gtids;
 use crate::replication::replica_state::{ReplicaState, RollbackJustification};
-use crate::replication::semisync::attached_ackers;
+use crate::replication::semisync::{attached_ackers, has_received_all};
 use crate::requests::approval;
 use crate::requests::manual_fence;
 
@@ -62,7 +62,7 @@ pub(super) fn plan_replicas(observed: &Classified<'_>) -> PlanBuilder {
 fn enforce_durability(observed: &Observed, ordinal: Ordinal, steps: &mut PlanBuilder) {
     let has_command =
         |action: &Action| matches!(action, Action::SendCommand { to, .. } if *to == ordinal);
-    let needs_level = |server: &crate::observed::Server| {
+    let needs_level = |server: &Server| {
         // The command that reverts drift also carries the level.
         super::durability::needs_level_update(&observed.record, server)
             && !super::settings::has_dynamic_drift(server)
@@ -148,12 +148,12 @@ fn plan_replica(
         }
         ReplicaState::NeedsDetach => steps.send(observed, ordinal, AgentCommand::Fence),
         ReplicaState::NeedsAttach => {
-            let follow = AgentCommand::StartReplication {
+            let command = AgentCommand::StartReplication {
                 source: primary.ordinal,
                 source_uuid: primary.uuid,
                 within: allowed_gtids(observed, server),
             };
-            steps.send(observed, ordinal, follow);
+            steps.send(observed, ordinal, command);
         }
         // A member's received transactions count in a failover (fo-2), so it must leave K before
         // any are discarded (R5).
@@ -265,8 +265,10 @@ fn plan_reclone(
 /// Whether k other replicas are members or about to be, which makes a new volume unnecessary.
 fn enough_replicas_rejoining(observed: &Classified<'_>, except: Ordinal) -> bool {
     let primary = observed.record.primary_ordinal();
-    let others = observed.instances.keys().copied();
-    others
+    observed
+        .instances
+        .keys()
+        .copied()
         .filter(|ordinal| *ordinal != except && Some(*ordinal) != primary)
         .filter(|ordinal| ordinal.0 < observed.spec.replicas)
         .filter(|ordinal| is_acker_or_rejoining(observed.replica_state(*ordinal)))
@@ -317,8 +319,9 @@ fn delete_pod_on_old_volume(observed: &Observed, ordinal: Ordinal) -> Option<Act
     })
 }
 
-/// Adds a replica to K before its acknowledgements are enabled (section 4). The same write closes
-/// the `deposed` entry of a verified former primary.
+/// Adds a replica to K before its acknowledgements are enabled, because a failover fences and
+/// compares only recorded members (section 4). The same write closes the `deposed` entry of a
+/// verified former primary.
 pub(super) fn admit_replica(observed: &Classified<'_>) -> Option<Record> {
     let record = &observed.record;
     if record
@@ -336,14 +339,10 @@ pub(super) fn admit_replica(observed: &Classified<'_>) -> Option<Record> {
         .find(|ordinal| *observed.replica_state(*ordinal) == ReplicaState::Admissible)?;
     let agent = observed.agent(ordinal)?;
     let server = agent.server()?;
+    // While |K| < k, any verified instance is electable. From k members on, a failover relies on
+    // the members alone, so this one must already have everything.
     let brings_to_k = record.ackers.len() + 1 == record.k as usize;
-    if brings_to_k
-        && !crate::replication::semisync::has_received_all(
-            observed,
-            ordinal,
-            observed.primary_server()?,
-        )
-    {
+    if brings_to_k && !has_received_all(observed, ordinal, observed.primary_server()?) {
         return None;
     }
     let member = Member {
@@ -365,11 +364,13 @@ pub(super) fn clear_former_primaries(observed: &Classified<'_>) -> Option<Record
     if record.deposed.is_empty() || record.transition.is_some() {
         return None;
     }
-    let others = observed.instances.keys().copied();
-    let all_verified = others
+    let all_verified = observed
+        .instances
+        .keys()
+        .copied()
         .filter(|ordinal| Some(*ordinal) != record.primary_ordinal())
         .all(|ordinal| *observed.replica_state(ordinal) == ReplicaState::Acker);
-    all_verified.then(|| crate::record::Record {
+    all_verified.then(|| Record {
         deposed: Vec::new(),
         ..record.next()
     })

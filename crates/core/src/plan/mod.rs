@@ -19,10 +19,10 @@ mod switchover;
 mod volumes;
 
 use crate::action::{Action, AgentCommand};
-use crate::observed::{Observed, OperatingMode};
+use crate::observed::{Agent, Observed, OperatingMode};
 use crate::record::{Ordinal, Record};
 use crate::replication::classified::Classified;
-use crate::replication::roles;
+use crate::replication::{roles, routing};
 use crate::requests::{adoption, approval};
 use crate::situation::{Judgement, Situation};
 use crate::storage::terminating_pvc;
@@ -49,7 +49,10 @@ pub fn plan(observed: &Observed, judgement: &Judgement) -> Plan {
 
 /// Like [`plan()`], but shares the replica states with the rest of the pass.
 pub fn plan_classified(observed: &Classified<'_>, judgement: &Judgement) -> Plan {
-    let deletes_protected_pod = |action: &Action| matches!(action, Action::DeletePod { ordinal, .. } if terminating_pvc::is_pod_protected(observed, *ordinal));
+    let deletes_protected_pod = |action: &Action| {
+        matches!(action, Action::DeletePod { ordinal, .. }
+            if terminating_pvc::is_pod_protected(observed, *ordinal))
+    };
     match plan_for_situation(observed, judgement) {
         Plan::Do(actions) if actions.iter().all(deletes_protected_pod) => {
             Plan::Wait(judgement.why.clone())
@@ -62,7 +65,6 @@ pub fn plan_classified(observed: &Classified<'_>, judgement: &Judgement) -> Plan
     }
 }
 
-/// Dispatches to the planner for the situation.
 fn plan_for_situation(observed: &Classified<'_>, judgement: &Judgement) -> Plan {
     let next = match judgement.situation {
         Situation::Deleting | Situation::Paused => return Plan::Wait(judgement.why.clone()),
@@ -72,7 +74,7 @@ fn plan_for_situation(observed: &Classified<'_>, judgement: &Judgement) -> Plan 
         Situation::FailingOver => failover::plan(observed),
         Situation::SwitchingOver => switchover::plan(observed),
         Situation::Promoting => primary::promote(observed),
-        // A blocked failover can be aborted until the new primary is recorded (fo-5).
+        // A blocked failover has not recorded a new primary, so it can still be aborted (fo-5).
         Situation::Blocked
         | Situation::Diverged
         | Situation::AckedDataMissing
@@ -99,9 +101,7 @@ fn plan_for_situation(observed: &Classified<'_>, judgement: &Judgement) -> Plan 
         actions.extend(pods::create_missing(observed));
     }
     actions.extend(roles::label_changes(observed));
-    actions.extend(crate::replication::routing::plan_fallback_endpoint(
-        observed,
-    ));
+    actions.extend(routing::plan_fallback_endpoint(observed));
     if actions.is_empty() && judgement.situation == Situation::Healthy {
         let mut expired = rollback_retention::delete_expired(observed);
         expired.set_record(volumes::schedule_expired_deletion(observed));
@@ -138,8 +138,8 @@ fn plan_for_situation(observed: &Classified<'_>, judgement: &Judgement) -> Plan 
     }
 }
 
-/// With a stale HA record, only writes an approved reconstruction or creates Pods so that the
-/// agents can report (R4).
+/// A stale HA record may name the wrong primary, so no command is sent (R4). Only writes an
+/// approved reconstruction, or creates Pods so that the agents can report.
 fn plan_stale_record(observed: &Observed, judgement: &Judgement) -> Plan {
     if adoption::awaits_adoption(observed) {
         return Plan::NeedsHuman(judgement.why.clone());
@@ -206,9 +206,7 @@ impl PlanBuilder {
     }
 
     fn send(&mut self, observed: &Observed, to: Ordinal, command: AgentCommand) {
-        let uuid = observed
-            .agent(to)
-            .and_then(crate::observed::Agent::command_uuid);
+        let uuid = observed.agent(to).and_then(Agent::command_uuid);
         self.actions.push(Action::SendCommand { to, uuid, command });
     }
 
@@ -234,7 +232,8 @@ impl PlanBuilder {
         }
     }
 
-    /// Drops the commands if the record changes, because they need a committed version (R2).
+    /// Drops the commands if the record changes. The write may fail, and a command must not carry a
+    /// version that was never committed (R2). The next pass plans them again.
     fn finish(self) -> Vec<Action> {
         let PlanBuilder {
             record,

@@ -32,8 +32,9 @@ pub(super) fn create_missing(observed: &Observed) -> Vec<Action> {
 
 /// The required instances that have neither a Pod nor a responding agent.
 fn instances_without_pod(observed: &Observed) -> impl Iterator<Item = Ordinal> {
-    let instances = observed.instances.iter();
-    instances
+    observed
+        .instances
+        .iter()
         .filter(|(ordinal, instance)| {
             observed.is_desired_or_member(**ordinal)
                 && instance.pod.is_absent()

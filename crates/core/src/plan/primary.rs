@@ -1,10 +1,13 @@
 //! Restarts, promotes and configures the recorded primary. Writes are enabled only when k semi-sync
-//! replicas hold all its data (section 9).
+//! replicas hold all its data. Crash recovery may have committed transactions that no replica has,
+//! and a client could otherwise read rows that the next failover loses (section 9).
 
 use super::{PlanBuilder, join};
 use crate::action::{Action, AgentCommand};
 use crate::observed::{Agent, ClientAccess, Mysqld, Observed, ReadPolicy, Server};
-use crate::record::{Member, Record, Transition, TransitionPhase, TransitionType, Version};
+use crate::record::{
+    Member, Ordinal, Record, Transition, TransitionPhase, TransitionType, Version,
+};
 use crate::replication::classified::Classified;
 use crate::replication::primary_health::{has_login_deadlock, unreplicated_commits_reason};
 use crate::replication::replica_state::{RESTART_AFTER_MILLISECONDS, ReplicaState};
@@ -42,7 +45,8 @@ pub(super) fn resume(observed: &Classified<'_>) -> PlanBuilder {
     steps
 }
 
-/// Starts the members with their receivers stopped (section 11).
+/// Starts the members. Their receivers stay stopped until the primary runs and they have been
+/// compared with it (section 11).
 fn start_members(observed: &Observed) -> PlanBuilder {
     let mut steps = PlanBuilder::default();
     for member in &observed.record.ackers {
@@ -95,8 +99,8 @@ pub(super) fn promote(observed: &Classified<'_>) -> PlanBuilder {
     // A member with a new incarnation needs its own transition (R5), so this one must end.
     let has_restarted =
         |member: &Member| *observed.replica_state(member.ordinal) == ReplicaState::Reincarnated;
-    let others_wait = promoted && record.ackers.iter().any(has_restarted);
-    if server.as_of_version >= since && (opened || others_wait) {
+    let blocks_reconfiguration = promoted && record.ackers.iter().any(has_restarted);
+    if server.as_of_version >= since && (opened || blocks_reconfiguration) {
         steps.set_record(Some(Record {
             transition: None,
             ..record.next()
@@ -205,22 +209,13 @@ fn apply_read_policy(observed: &Observed, server: &Server, steps: &mut PlanBuild
 }
 
 fn is_allowed_during_promotion(action: &Action) -> bool {
-    match action {
-        Action::SendCommand { command, .. } => {
-            matches!(
-                command,
-                AgentCommand::StartReplication { .. } | AgentCommand::FenceSelf
-            )
+    matches!(
+        action,
+        Action::SendCommand {
+            command: AgentCommand::StartReplication { .. } | AgentCommand::FenceSelf,
+            ..
         }
-        Action::WriteRecord(_)
-        | Action::SetRoleLabel { .. }
-        | Action::SetFallbackEndpoint { .. }
-        | Action::CreateInstance { .. }
-        | Action::DeletePod { .. }
-        | Action::RetainPvc { .. }
-        | Action::ReusePvc { .. }
-        | Action::DeletePvc(_) => false,
-    }
+    )
 }
 
 /// Maintains a running primary: semi-sync, write access and the application account.
@@ -297,7 +292,8 @@ fn may_enable_writes(observed: &Observed, server: &Server) -> bool {
 }
 
 /// Records k = 0 for `whenShort: Continue` and cancels any membership change. The server follows
-/// afterward (R3), which releases the waiting commits.
+/// afterward, which releases the waiting commits. In the opposite order, a failover could rely on
+/// acknowledgements that commits no longer wait for (R3).
 pub(super) fn fall_back_to_async(observed: &Observed) -> Option<Record> {
     let record = &observed.record;
     if record.k == 0 || !should_fall_back_to_async(observed) {
@@ -339,7 +335,7 @@ pub(super) fn raise_required_acks(observed: &Observed) -> Option<Record> {
     let ready = desired > record.k
         && record.ackers.len() >= min_ackers_to_raise_acks(observed)
         && ackers.len() >= desired as usize;
-    let holding = |ordinal: &&crate::record::Ordinal| has_received_all(observed, **ordinal, server);
+    let holding = |ordinal: &&Ordinal| has_received_all(observed, **ordinal, server);
     let holders = ackers.iter().filter(holding).count();
     match (ack_increase_version(record), &record.transition, ready) {
         // Commits wait from here on, so the replicas must have caught up.
@@ -370,9 +366,9 @@ pub(super) fn raise_required_acks(observed: &Observed) -> Option<Record> {
 pub(super) fn record_not_strict(observed: &Observed) -> Option<Record> {
     unreplicated_commits_reason(observed)?;
     let record = &observed.record;
-    let noted = Some(record.epoch);
-    (record.k > 0 && record.not_strict != noted).then(|| Record {
-        not_strict: noted,
+    let mark = Some(record.epoch);
+    (record.k > 0 && record.not_strict != mark).then(|| Record {
+        not_strict: mark,
         ..record.next()
     })
 }
@@ -421,10 +417,10 @@ pub(super) fn is_clone_running(observed: &Observed) -> bool {
 }
 
 /// Selects a clone donor: a healthy member, or else a primary without waiting commits (section 10).
-pub(super) fn select_donor(observed: &Classified<'_>) -> Option<crate::record::Ordinal> {
+pub(super) fn select_donor(observed: &Classified<'_>) -> Option<Ordinal> {
     let primary = observed.record.primary_ordinal()?;
     // A lagging member comes last: the primary may have purged binlogs that its clone would need.
-    let is_lagging = |ordinal: &crate::record::Ordinal| is_acker_lagging(observed, *ordinal);
+    let is_lagging = |ordinal: &Ordinal| is_acker_lagging(observed, *ordinal);
     let replica = observed
         .record
         .ackers

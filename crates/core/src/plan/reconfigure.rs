@@ -156,7 +156,8 @@ fn finish_replacement(
         return Some(abort_transition(observed));
     }
     let primary = observed.primary_server()?;
-    // Step 2: the position must have been read at or after the transition's version.
+    // Step 2: a position read before the transition could miss commits that only the old
+    // incarnation acknowledged.
     if primary.as_of_version < transition.since || !has_received_all(observed, out, primary) {
         return None;
     }

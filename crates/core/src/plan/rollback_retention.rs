@@ -34,8 +34,10 @@ fn oldest_expired(observed: &Observed) -> Option<(Ordinal, &RollbackArchive)> {
             .is_some_and(|age| age >= keep.saturating_add(CLOCK_SKEW_SECONDS))
     };
     let instances = observed.instances.iter().filter(|(_, instance)| {
-        let rejected = instance.rejection.as_ref();
-        rejected.is_none_or(|rejection| rejection.kind != RejectedKind::DropArchive)
+        instance
+            .rejection
+            .as_ref()
+            .is_none_or(|rejection| rejection.kind != RejectedKind::DropArchive)
     });
     instances
         .filter_map(|(ordinal, instance)| Some((*ordinal, instance.agent.present()?)))

@@ -22,7 +22,8 @@ pub(super) fn target_acks(observed: &Observed) -> u32 {
     desired_acks(observed.spec.replicas).max(u32::from(surplus))
 }
 
-/// Lowers k in the record. The server follows afterward (R3).
+/// Lowers k in the record. The server follows afterward, so that a failover never assumes more
+/// copies of a commit than the primary waited for (R3).
 pub(super) fn lower_required_acks(observed: &Observed) -> Option<Record> {
     let record = &observed.record;
     record.primary.as_ref()?;

@@ -9,9 +9,9 @@ use crate::record::{FormerPrimary, Record, Transition, TransitionPhase, Transiti
 use crate::replication::classified::Classified;
 use crate::replication::no_op_gtids::{required_gtids, shared_gtids};
 use crate::replication::primary_health::{
-    PrimaryState, check_failover_possible, classify_primary, unreplicated_commits_reason,
+    FailureVerdict, PrimaryState, check_failover_possible, classify_primary, detect_failure,
 };
-use crate::replication::semisync::{Fenced, FencedMember};
+use crate::replication::semisync::{Fenced, FencedMember, fenced_member};
 use crate::replication::switchover::freeze::{
     is_catching_up, is_freeze_confirmed, is_freeze_rejected, is_freeze_timed_out,
     is_primary_terminating,
@@ -84,6 +84,8 @@ pub(super) fn plan(observed: &Observed) -> PlanBuilder {
         | PrimaryState::DataGone
         | PrimaryState::Unreachable { .. }
         | PrimaryState::Unresponsive { .. } => {
+            // Once the quorum is fenced, the target has every acknowledged commit even without the
+            // primary's confirmation. Only the epoch cannot be recorded as strict.
             match fenced_target_and_ackers(observed, transition) {
                 Some((chosen, ackers)) => {
                     steps.set_record(record_new_primary(
@@ -118,12 +120,9 @@ pub(super) fn plan(observed: &Observed) -> PlanBuilder {
 /// Starts a normal failover if the primary fails before the members are fenced.
 fn fail_over_if_lost(observed: &Observed) -> Option<Record> {
     let primary = observed.record.primary.as_ref()?;
-    match crate::replication::primary_health::detect_failure(observed, primary) {
-        crate::replication::primary_health::FailureVerdict::Confirmed(_) => {
-            failover::begin(observed)
-        }
-        crate::replication::primary_health::FailureVerdict::None
-        | crate::replication::primary_health::FailureVerdict::Unconfirmed(_) => None,
+    match detect_failure(observed, primary) {
+        FailureVerdict::Confirmed(_) => failover::begin(observed),
+        FailureVerdict::None | FailureVerdict::Unconfirmed(_) => None,
     }
 }
 
@@ -149,21 +148,12 @@ fn updated_handled_requests(observed: &Observed, transition: &Transition) -> Vec
     }
 }
 
-/// Records the abort. A later pass re-enables writes on the primary.
+/// Records the abort. A later pass re-enables writes under the new version, so that a delayed
+/// `Freeze` is rejected.
 fn abort_switchover(observed: &Observed, transition: &Transition) -> Record {
-    let next = observed.record.next();
-    let handled_requests = updated_handled_requests(observed, transition);
-    // The epoch is raised as in an aborted failover.
-    let epoch = if unreplicated_commits_reason(observed).is_none() {
-        next.epoch.next()
-    } else {
-        next.epoch
-    };
     Record {
-        transition: None,
-        epoch,
-        handled_requests,
-        ..next
+        handled_requests: updated_handled_requests(observed, transition),
+        ..failover::abort(observed)
     }
 }
 
@@ -209,8 +199,7 @@ fn fence_members(
     for member in &observed.record.ackers {
         let other = observed.server(member.ordinal);
         let complete = other.is_some_and(|replica| replica.received().contains(&server.executed));
-        let fenced =
-            crate::replication::semisync::fenced_member(observed, member, transition.since).is_ok();
+        let fenced = fenced_member(observed, member, transition.since).is_ok();
         // A disconnected member cannot catch up, so it is fenced immediately.
         let is_receiving =
             other.is_some_and(|replica| replica.replication_from(server.uuid).is_some());

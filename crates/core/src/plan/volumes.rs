@@ -56,16 +56,19 @@ pub(super) fn prune_pending_deletions(observed: &Observed) -> Option<Record> {
         return None;
     };
     let in_use = |uid: &str| {
-        let mut instances = observed.instances.values();
-        instances.any(|instance| match &instance.pvc {
-            Seen::Present(pvc) => pvc.uid == uid,
-            Seen::Absent => false,
-            Seen::Unknown(_) => true,
-        })
+        observed
+            .instances
+            .values()
+            .any(|instance| match &instance.pvc {
+                Seen::Present(pvc) => pvc.uid == uid,
+                Seen::Absent => false,
+                Seen::Unknown(_) => true,
+            })
     };
     let is_unused = |uid: &str| {
-        let mut unused = unused.iter();
-        unused.any(|volume| volume.uid == uid && !volume.is_manually_retained())
+        unused
+            .iter()
+            .any(|volume| volume.uid == uid && !volume.is_manually_retained())
     };
     let exists = |uid: &str| is_unused(uid) || in_use(uid);
     let mut next = observed.record.next();

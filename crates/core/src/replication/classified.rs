@@ -20,8 +20,9 @@ pub struct Classified<'a> {
 impl<'a> Classified<'a> {
     /// Borrows the snapshot for one pass.
     pub fn new(observed: &'a Observed) -> Self {
-        let ordinals = observed.instances.keys();
-        let states = ordinals
+        let states = observed
+            .instances
+            .keys()
             .map(|ordinal| (*ordinal, OnceCell::new()))
             .collect();
         Self { observed, states }

@@ -45,6 +45,7 @@ pub struct Candidate {
 
 /// Elects a primary among the fenced members.
 pub fn elect(observed: &Observed, fenced: &Fenced) -> Election {
+    // An unverified former primary may have transactions that its successor never had.
     let eligible: Vec<&FencedMember> = fenced
         .members()
         .iter()
@@ -57,6 +58,7 @@ pub fn elect(observed: &Observed, fenced: &Fenced) -> Election {
             Election::Diverged(received_sets(&eligible))
         };
     };
+    // The quorum covers the commits of this epoch, and the watermark those of earlier ones.
     if !gtids.contains(&observed.record.watermark) {
         let missing = observed.record.watermark.subtract(&gtids);
         return Election::AckedDataMissing(missing);
@@ -72,6 +74,7 @@ pub fn elect(observed: &Observed, fenced: &Fenced) -> Election {
         (
             server.is_some_and(|server| server.filtered.is_some()),
             holder.version.is_none(),
+            // An older server cannot replicate from a newer one.
             holder.version,
             observed.is_disk_full(ordinal),
             backlog > SMALL_BACKLOG_MAX,

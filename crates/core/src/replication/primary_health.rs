@@ -40,7 +40,6 @@ pub enum PrimaryState {
     Unreachable {
         /// The time since the last response.
         milliseconds: u64,
-        /// The cause.
         reason: ContactFailure,
     },
     /// The agent responds, but the volume lacks the recorded server's data.
@@ -280,7 +279,8 @@ fn acker_lost_primary(observed: &Observed, member: &Member) -> bool {
     }
 }
 
-/// Checks, before fencing, that a lossless failover is possible now (fo-2).
+/// Checks that a lossless failover is possible now (fo-2). This precedes the fencing, which would
+/// stop a surviving primary from confirming commits.
 pub fn check_failover_possible(observed: &Observed) -> Result<(), FailoverBlocker> {
     let record = &observed.record;
     if let Some(reason) = unverified_adoption_reason(observed) {
@@ -314,7 +314,7 @@ pub fn check_failover_possible(observed: &Observed) -> Result<(), FailoverBlocke
     }
 }
 
-/// With |K| < k, one verified instance is enough (fo-2).
+/// With |K| < k, no commit of this epoch was confirmed, so one verified instance is enough (fo-2).
 fn check_any_replica_verified(observed: &Observed) -> Result<(), FailoverBlocker> {
     let mut lacking = Vec::new();
     for ordinal in replica_ordinals(observed) {
@@ -345,7 +345,8 @@ pub(crate) fn unreplicated_commits_reason(observed: &Observed) -> Option<Failove
     is_marked.then_some(FailoverBlocker::UnacknowledgedCommits)
 }
 
-/// Checks the watermark ahead of fo-3. The members receive nothing more once the primary fails.
+/// Checks before fencing that the members have the watermark, as the election requires (fo-3). They
+/// receive nothing more once the primary fails.
 fn check_watermark(observed: &Observed) -> Result<(), FailoverBlocker> {
     let mut all = gtid::GtidSet::new();
     for member in &observed.record.ackers {
@@ -366,7 +367,7 @@ fn check_watermark(observed: &Observed) -> Result<(), FailoverBlocker> {
     }
 }
 
-/// Checks ahead of fo-4 that at least one member can start and apply its relay logs.
+/// Checks before fencing that at least one member can start and apply its relay logs (fo-4).
 fn check_any_member_can_apply(observed: &Observed) -> Result<(), FailoverBlocker> {
     let mut broken = Vec::new();
     for member in &observed.record.ackers {
@@ -401,7 +402,8 @@ pub fn briefly_unreachable_candidate(observed: &Observed) -> Option<Ordinal> {
     })
 }
 
-/// Checks that the recorded primary can restart in place (re-1).
+/// Checks that the recorded primary can restart in place. If its binlog lacked transactions that
+/// others hold, as on a restored volume, it would reuse their GTIDs for different data (re-1).
 pub fn check_restart_in_place(observed: &Observed, primary: &Member) -> Result<(), ResumeBlocker> {
     let Some(data) = observed
         .agent(primary.ordinal)

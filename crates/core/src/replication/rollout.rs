@@ -8,8 +8,9 @@ use crate::requests::manual_fence;
 
 /// The outdated Pods, excluding terminating and manually fenced ones.
 pub(crate) fn outdated_pods(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Pod)> {
-    let instances = observed.instances.iter();
-    let unfenced = instances
+    let unfenced = observed
+        .instances
+        .iter()
         .filter(move |(ordinal, _)| !manual_fence::is_active_or_imminent(observed, **ordinal));
     unfenced.filter_map(|(ordinal, instance)| {
         Some((

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 /// A transaction, identified more precisely than by its GTID.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Witness {
-    /// One GTID.
     pub gtid: GtidSet,
     /// Its `original_commit_timestamp`, which replication preserves.
     pub committed_at_microseconds: u64,

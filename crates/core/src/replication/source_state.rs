@@ -20,9 +20,7 @@ const ADDRESS_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 pub struct Channel {
     /// The server to which the receiver last connected.
     pub source: Option<Uuid>,
-    /// Whether the receiver is connected.
     pub is_receiving: bool,
-    /// Whether the applier is running.
     pub is_applying: bool,
     pub retrieved: GtidSet,
     /// The last error of either thread.

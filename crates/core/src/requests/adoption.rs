@@ -199,11 +199,13 @@ pub(crate) fn reconstruct_record(
 
 /// Every instance that is desired, recorded or has a Pod. Any of them may have the newest version.
 fn instances_to_consult(observed: &Observed) -> impl Iterator<Item = Ordinal> {
-    let all = observed.instances.iter();
-    all.filter(|(ordinal, instance)| {
-        observed.is_desired_or_member(**ordinal) || !instance.pod.is_absent()
-    })
-    .map(|(ordinal, _)| *ordinal)
+    observed
+        .instances
+        .iter()
+        .filter(|(ordinal, instance)| {
+            observed.is_desired_or_member(**ordinal) || !instance.pod.is_absent()
+        })
+        .map(|(ordinal, _)| *ordinal)
 }
 
 /// Fails if an instance beyond `spec.replicas` left a volume, which may store a newer version.

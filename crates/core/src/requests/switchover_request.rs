@@ -70,8 +70,11 @@ fn unhandled_request(observed: &Observed) -> Option<&SwitchoverRequest> {
 
 /// The request's entry in `handled_requests`, if any.
 fn handled_entry<'o>(observed: &'o Observed, request: &SwitchoverRequest) -> Option<&'o str> {
-    let mut all = observed.record.handled_requests.iter();
-    all.find(|handled| request_id(handled) == request.id)
+    observed
+        .record
+        .handled_requests
+        .iter()
+        .find(|handled| request_id(handled) == request.id)
         .map(String::as_str)
 }
 

@@ -223,8 +223,9 @@ pub(crate) fn job_failure(observed: &Observed, ordinal: Ordinal) -> Option<Insta
 /// Reports a member that misses the primary's heartbeats. Both sides consider it connected until
 /// `replica_net_timeout` expires.
 fn missed_heartbeats_reason(observed: &Observed) -> Option<InstanceReason> {
-    let mut ackers = active_ackers(observed).into_iter();
-    let ordinal = ackers.find(|ordinal| misses_heartbeats(observed, *ordinal))?;
+    let ordinal = active_ackers(observed)
+        .into_iter()
+        .find(|ordinal| misses_heartbeats(observed, *ordinal))?;
     full_relay_log_reason(observed, ordinal).or(Some(InstanceReason::NoHeartbeat(ordinal)))
 }
 

@@ -185,8 +185,10 @@ fn judge_bootstrap(observed: &Observed) -> Option<Diagnosis> {
     let situation = Situation::Bootstrapping;
     let diagnosis = match &observed.record.bootstrap {
         Some(Bootstrap { instance, .. }) => {
-            let (instance, agent) = (*instance, observed.agent(*instance));
-            let stage = agent.and_then(|agent| Some(agent.job.as_ref()?.stage()?.to_owned()));
+            let instance = *instance;
+            let stage = observed
+                .agent(instance)
+                .and_then(|agent| Some(agent.job.as_ref()?.stage()?.to_owned()));
             let summary = if observed.record.standby {
                 Reason::from(StandbyReason::Seeding { instance, stage })
             } else {

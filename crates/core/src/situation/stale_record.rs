@@ -96,8 +96,7 @@ fn missing_volumes_reason(observed: &Observed) -> Option<AdoptionReason> {
 
 /// An instance that has data but no stored record of this cluster.
 fn instance_with_foreign_data(observed: &Observed) -> Option<Ordinal> {
-    let mut all = observed.instances.keys().copied();
-    all.find(|ordinal| {
+    observed.instances.keys().copied().find(|ordinal| {
         observed.agent(*ordinal).is_some_and(|agent| {
             matches!(agent.volume, Volume::Data(_))
                 && (agent.seen_version == Version(0)

@@ -76,7 +76,10 @@ fn acker_with_fast_volume(observed: &Observed) -> Option<Ordinal> {
 
 /// Reports the slow volumes of all instances that are in service.
 pub(crate) fn slow_volume_reasons(observed: &Observed) -> impl Iterator<Item = StorageReason> {
-    let instances = observed.instances.keys().copied();
-    let in_service = instances.filter(|ordinal| !manual_fence::is_active(observed, *ordinal));
+    let in_service = observed
+        .instances
+        .keys()
+        .copied()
+        .filter(|ordinal| !manual_fence::is_active(observed, *ordinal));
     in_service.filter_map(|ordinal| slow_volume_reason(observed, ordinal))
 }

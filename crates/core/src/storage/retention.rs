@@ -24,7 +24,6 @@ pub(crate) enum RetentionDecision {
     Retain {
         /// The GTIDs on the volume, if known.
         gtids: Option<GtidSet>,
-        /// The reason for retaining the PVC.
         reason: PvcRetentionCause,
     },
     /// Wait until the agent responds or times out.

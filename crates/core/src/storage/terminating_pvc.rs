@@ -53,8 +53,11 @@ fn holds_data(observed: &Observed, ordinal: Ordinal, pvc: &Pvc) -> bool {
 }
 
 fn affected_instances(observed: &Observed) -> impl Iterator<Item = Ordinal> {
-    let ordinals = observed.instances.keys().copied();
-    ordinals.filter(|ordinal| has_data_on_terminating_pvc(observed, *ordinal))
+    observed
+        .instances
+        .keys()
+        .copied()
+        .filter(|ordinal| has_data_on_terminating_pvc(observed, *ordinal))
 }
 
 /// Defers `spec.offline` and a scale-down while the instances are needed to copy the data off a
@@ -69,8 +72,9 @@ pub fn defer_spec_changes(mut observed: Observed) -> Observed {
         observed.spec.mode = OperatingMode::Run;
         observed.deferred.offline = true;
     }
-    let instances = observed.instances.iter();
-    let current_size = instances
+    let current_size = observed
+        .instances
+        .iter()
         .filter(|(_, instance)| instance.pod.present().is_some())
         .map(|(ordinal, _)| ordinal.0 + 1)
         .max();
@@ -141,8 +145,10 @@ fn check_instance_redundant(
         return Err(PvcReleaseBlocker::RollbackArchive(archive.gtids.clone()));
     }
     let k = manual_fence::acks_to_preserve(observed) as usize;
-    let ackers = active_ackers(observed).into_iter();
-    let others = ackers.filter(|acker| *acker != ordinal).count();
+    let others = active_ackers(observed)
+        .into_iter()
+        .filter(|acker| *acker != ordinal)
+        .count();
     if others < k {
         return Err(PvcReleaseBlocker::TooFewAckers {
             required: k,

@@ -124,8 +124,9 @@ impl WaitTimers {
         self.frozen = frozen.map(|_| self.frozen.unwrap_or(now));
         self.misrouted = misrouted.map(|_| self.misrouted.unwrap_or(now));
         let since = |all: &BTreeMap<Ordinal, u64>, active: BTreeSet<Ordinal>| {
-            let each = active.into_iter();
-            each.map(|ordinal| (ordinal, all.get(&ordinal).copied().unwrap_or(now)))
+            active
+                .into_iter()
+                .map(|ordinal| (ordinal, all.get(&ordinal).copied().unwrap_or(now)))
                 .collect()
         };
         self.lagging = since(&self.lagging, lagging);

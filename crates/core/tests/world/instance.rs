@@ -129,6 +129,10 @@ pub(super) fn set_data_dir(agent: &mut Agent, uuid: Uuid, binlog: GtidSet) {
     });
 }
 
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "other commands go to the server"
+)]
 pub(super) fn run_agent_command(
     agent: &mut Agent,
     command: AgentCommand,
@@ -149,10 +153,10 @@ pub(super) fn run_agent_command(
             return crash_mysqld(agent);
         }
         AgentCommand::TruncateBinlog { epoch: _, kept } => {
-            let Volume::Data(trimmed) = &agent.volume else {
+            let Volume::Data(data) = &agent.volume else {
                 panic!("cannot truncate the binlog without data")
             };
-            let retained = trimmed.binlog.intersect(&kept);
+            let retained = data.binlog.intersect(&kept);
             set_data_dir(agent, new_uuid, retained);
             return start_mysqld(agent);
         }
@@ -160,23 +164,7 @@ pub(super) fn run_agent_command(
             agent.volume = Volume::Empty;
             return;
         }
-        AgentCommand::StartReplication { .. }
-        | AgentCommand::Admit { .. }
-        | AgentCommand::Fence
-        | AgentCommand::CatchUp
-        | AgentCommand::Promote { .. }
-        | AgentCommand::SemiSync { .. }
-        | AgentCommand::Open { .. }
-        | AgentCommand::ServeReads
-        | AgentCommand::OpenReads
-        | AgentCommand::CloseReads
-        | AgentCommand::Freeze { .. }
-        | AgentCommand::DiscardRelayLogs { .. }
-        | AgentCommand::CommitEmpty { .. }
-        | AgentCommand::EnsureApp
-        | AgentCommand::RevertSettings { .. }
-        | AgentCommand::DropArchive { .. }
-        | AgentCommand::Enforce => {}
+        _ => {}
     }
     let Mysqld::Running(server) = &mut agent.mysqld else {
         return;
@@ -185,6 +173,10 @@ pub(super) fn run_agent_command(
     server.as_of_version = version;
 }
 
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "other commands change no modeled state"
+)]
 fn run_server_command(server: &mut Server, command: AgentCommand) {
     match command {
         AgentCommand::StartReplication {
@@ -194,7 +186,7 @@ fn run_server_command(server: &mut Server, command: AgentCommand) {
         } => {
             assert!(
                 within.contains(&server.received()),
-                "Follow with an errant set"
+                "replication was started with errant transactions"
             );
             server.semi_sync = None;
             server.replication = Some(Replication {
@@ -243,18 +235,7 @@ fn run_server_command(server: &mut Server, command: AgentCommand) {
         }
         AgentCommand::CommitEmpty { gtids } => server.executed = server.executed.union(&gtids),
         AgentCommand::DiscardRelayLogs { .. } => server.replication = None,
-        AgentCommand::Initialize
-        | AgentCommand::Clone { .. }
-        | AgentCommand::Boot
-        | AgentCommand::Resume
-        | AgentCommand::RenewUuid
-        | AgentCommand::FenceSelf
-        | AgentCommand::Stop
-        | AgentCommand::TruncateBinlog { .. }
-        | AgentCommand::RevertSettings { .. }
-        | AgentCommand::DropArchive { .. }
-        | AgentCommand::Enforce
-        | AgentCommand::Discard { .. } => {}
+        _ => {}
     }
 }
 

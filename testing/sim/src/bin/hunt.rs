@@ -10,40 +10,40 @@ use sim::{SearchBudget, SearchOptions, SearchResult, check_model, find_violation
 const STATES_MAX: usize = 3_000_000;
 
 fn main() -> ExitCode {
-    let mut quarry = SearchOptions::default();
+    let mut options = SearchOptions::default();
     let mut threads = 1;
     for word in std::env::args().skip(1) {
         if let Some(budget) = word.strip_prefix("exhaust=") {
             return run_model_check(budget);
         }
-        if !parse_argument(&word, &mut quarry, &mut threads) {
+        if !parse_argument(&word, &mut options, &mut threads) {
             eprintln!(
                 "error: `{word}`: expected seeds=, first=, replicas=, acknowledge=, story=, invariants= or threads="
             );
             return ExitCode::FAILURE;
         }
     }
-    print_result(&find_violation(&quarry, threads));
+    print_result(&find_violation(&options, threads));
     ExitCode::SUCCESS
 }
 
 /// Applies one `key=value` argument. Returns `false` if it is invalid.
-fn parse_argument(word: &str, quarry: &mut SearchOptions, threads: &mut u64) -> bool {
+fn parse_argument(word: &str, options: &mut SearchOptions, threads: &mut u64) -> bool {
     let Some((key, value)) = word.split_once('=') else {
         return false;
     };
     let number = value.parse::<u64>().ok();
     match (key, number) {
-        ("seeds", Some(number)) => quarry.seeds = number,
-        ("first", Some(number)) => quarry.first = number,
+        ("seeds", Some(number)) => options.seeds = number,
+        ("first", Some(number)) => options.first = number,
         ("threads", Some(number)) => *threads = number,
-        ("replicas", Some(number)) => quarry.replicas = u32::try_from(number).ok(),
-        ("story", Some(number)) => quarry.story = u32::try_from(number).ok(),
+        ("replicas", Some(number)) => options.replicas = u32::try_from(number).ok(),
+        ("story", Some(number)) => options.story = u32::try_from(number).ok(),
         ("invariants", None) => {
-            quarry.invariants = value.split(',').map(str::to_owned).collect();
+            options.invariants = value.split(',').map(str::to_owned).collect();
         }
         ("acknowledge", None) => {
-            quarry.acknowledge = match value {
+            options.acknowledge = match value {
                 "Received" => Some(DurabilityLevel::Received),
                 "Fsynced" => Some(DurabilityLevel::Fsynced),
                 _ => return false,

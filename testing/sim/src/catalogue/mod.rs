@@ -17,17 +17,17 @@ pub use unmodeled::{UNMODELED_FAULTS, UnmodeledFault};
 /// A fault sequence and its expected outcome.
 #[derive(Debug, Clone, Copy)]
 pub struct Scenario {
-    /// Its number there.
+    /// The number in the drill catalogue.
     pub number: u16,
-    /// Its name there.
+    /// The name in the drill catalogue.
     pub name: &'static str,
-    /// The level of the cluster of three that it is done to.
+    /// The durability level of the three-instance cluster.
     pub acknowledge: DurabilityLevel,
-    /// One of these is counted in every world: that it bit, or what was done about it.
+    /// Every run must increment one of these counters, which shows that the fault took effect.
     pub each: &'static [&'static str],
-    /// One of these is counted in some world: what only chance lets happen.
+    /// At least one run must increment one of these counters, which depend on timing.
     pub some: &'static [&'static str],
-    /// None of these in any run.
+    /// No run may increment these counters.
     pub never: &'static [&'static str],
     sequence: fn(&mut Simulation) -> Vec<(u64, Fault)>,
 }
@@ -35,9 +35,9 @@ pub struct Scenario {
 /// The result of running a scenario with several seeds.
 #[derive(Debug, Clone)]
 pub struct ScenarioReport {
-    /// How many.
+    /// The number of runs.
     pub seeds: u64,
-    /// What was wrong, each with its seed.
+    /// The failures, each with its seed.
     pub failures: Vec<(u64, String)>,
 }
 

@@ -153,25 +153,25 @@ pub(super) fn errant_write(world: &mut Simulation) -> Vec<(u64, Fault)> {
 
 pub(super) fn donor_dies(world: &mut Simulation) -> Vec<(u64, Fault)> {
     let [one, other] = shuffled_replicas(world);
-    let soon = world.random_between(2_500, 7_000);
+    let delay = world.random_between(2_500, 7_000);
     vec![
         (0, Fault::LoseDisk(Some(one), 1_000)),
-        (soon, Fault::KillMysqld(Some(other))),
+        (delay, Fault::KillMysqld(Some(other))),
     ]
 }
 
 pub(super) fn recipient_dies(world: &mut Simulation) -> Vec<(u64, Fault)> {
     let [one, _] = shuffled_replicas(world);
-    let soon = world.random_between(2_500, 7_000);
+    let delay = world.random_between(2_500, 7_000);
     vec![
         (0, Fault::LoseDisk(Some(one), 1_000)),
-        (soon, Fault::KillAgent(Some(one))),
+        (delay, Fault::KillAgent(Some(one))),
         (1_500, Fault::KillAgent(Some(one))),
         (1_500, Fault::KillAgent(Some(one))),
     ]
 }
 
-/// One Pod after the other, the primary's last.
+/// Deletes the Pods one at a time, the primary's last.
 pub(super) fn rolling_restart(world: &mut Simulation) -> Vec<(u64, Fault)> {
     let [one, other] = shuffled_replicas(world);
     vec![
@@ -202,10 +202,10 @@ pub(super) fn all_power_and_replica_disk(world: &mut Simulation) -> Vec<(u64, Fa
 }
 
 pub(super) fn failover_twice(world: &mut Simulation) -> Vec<(u64, Fault)> {
-    let soon = world.random_between(500, 4_000);
+    let delay = world.random_between(500, 4_000);
     vec![
         (0, Fault::KillMysqld(None)),
-        (soon, Fault::KillMysqld(None)),
+        (delay, Fault::KillMysqld(None)),
     ]
 }
 
@@ -220,21 +220,21 @@ pub(super) fn delayed_action(_: &mut Simulation) -> Vec<(u64, Fault)> {
 }
 
 pub(super) fn operator_dies(world: &mut Simulation) -> Vec<(u64, Fault)> {
-    let soon = world.random_between(20, 1_500);
+    let delay = world.random_between(20, 1_500);
     vec![
         (0, Fault::KillMysqld(None)),
-        (soon, Fault::OperatorDies(0, 3_000)),
+        (delay, Fault::OperatorDies(0, 3_000)),
         (0, Fault::OperatorDies(1, 1_000)),
         (4_000, Fault::OperatorDies(1, 3_000)),
     ]
 }
 
 pub(super) fn two_operators(world: &mut Simulation) -> Vec<(u64, Fault)> {
-    let soon = world.random_between(20, 400);
+    let delay = world.random_between(20, 400);
     vec![
         (0, Fault::OperatorPauses(0, LONG_FAULT_MS)),
         (0, Fault::OperatorPauses(1, LONG_FAULT_MS / 2)),
-        (soon, Fault::KillMysqld(None)),
+        (delay, Fault::KillMysqld(None)),
     ]
 }
 

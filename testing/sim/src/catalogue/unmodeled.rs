@@ -5,9 +5,9 @@
 pub struct UnmodeledFault {
     pub number: u16,
     pub name: &'static str,
-    /// The file that shows it, from the root of the project.
+    /// The covering file, relative to the repository root.
     pub file: &'static str,
-    /// What is found there: the test, or the rule.
+    /// The test or lint in that file.
     pub text: &'static str,
 }
 
@@ -50,7 +50,7 @@ pub const UNMODELED_FAULTS: &[UnmodeledFault] = &[
         "crates/agent/tests/mysqld/settings.rs",
         "fn reports_and_reverts_manual_changes",
     ),
-    // It knows ages by its own steady clock; the wall clock is in no decision.
+    // Ages come from the monotonic clock, and no decision uses the wall clock.
     unmodeled(
         64,
         "ClockSkew",

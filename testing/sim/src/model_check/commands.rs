@@ -15,7 +15,7 @@ impl ModelState {
         &mut self,
         at: usize,
         to: Option<gtid::Uuid>,
-        directive: &AgentCommand,
+        command: &AgentCommand,
         basis: DelayedAction,
     ) -> Result<(), Violation> {
         let node = &mut self.nodes[at];
@@ -24,26 +24,30 @@ impl ModelState {
             return Ok(());
         }
         node.seen = basis.version;
-        node.noted_peers = basis.peers;
-        if !self.execute_command(at, directive, basis)? {
+        node.persisted_peers = basis.peers;
+        if !self.execute_command(at, command, basis)? {
             return Ok(());
         }
-        // What was said of the server stays said: the look after an order may not end.
+        // The reported state may stay stale, because the poll after a command can hang.
         let node = &mut self.nodes[at];
-        if let Some(body) = &mut node.data {
-            body.obeyed = body.obeyed.max(basis.version);
+        if let Some(server) = &mut node.data {
+            server.applied_version = server.applied_version.max(basis.version);
         }
         Ok(())
     }
 
     /// Returns whether the command succeeded.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "other commands need a running server"
+    )]
     fn execute_command(
         &mut self,
         at: usize,
-        directive: &AgentCommand,
+        command: &AgentCommand,
         basis: DelayedAction,
     ) -> Result<bool, Violation> {
-        match directive {
+        match command {
             AgentCommand::Boot => Ok(self.boot(at)),
             AgentCommand::Resume => Ok(!self.is_self_fenced(at, basis.version) && self.boot(at)),
             AgentCommand::FenceSelf => {
@@ -52,17 +56,17 @@ impl ModelState {
                 self.kill(at);
                 Ok(true)
             }
-            // Waiters are never told OK by a stop (section 13).
+            // A stop never confirms waiting commits (section 13).
             AgentCommand::Stop => {
                 self.kill(at);
                 Ok(true)
             }
             AgentCommand::Discard { kept, .. } => self.discard(at, kept),
             AgentCommand::Fence => {
-                if let Some(body) = self.body(at) {
-                    body.receiver = ReceiverState::No;
-                    body.acks_on = false;
-                    body.active = false;
+                if let Some(server) = self.server_mut(at) {
+                    server.receiver = ReceiverState::No;
+                    server.acks_on = false;
+                    server.active = false;
                 }
                 Ok(true)
             }
@@ -73,36 +77,27 @@ impl ModelState {
             | AgentCommand::DropArchive { .. }
             | AgentCommand::CommitEmpty { .. }
             | AgentCommand::TruncateBinlog { .. } => Ok(false),
-            AgentCommand::StartReplication { .. }
-            | AgentCommand::Admit { .. }
-            | AgentCommand::CatchUp
-            | AgentCommand::Promote { .. }
-            | AgentCommand::SemiSync { .. }
-            | AgentCommand::Open { .. }
-            | AgentCommand::ServeReads
-            | AgentCommand::OpenReads
-            | AgentCommand::RevertSettings { .. }
-            | AgentCommand::Enforce
-            | AgentCommand::CloseReads
-            | AgentCommand::Freeze { .. }
-            | AgentCommand::DiscardRelayLogs { .. }
-            | AgentCommand::EnsureApp => {
-                let Some(body) = self.body(at) else {
+            _ => {
+                let Some(server) = self.server_mut(at) else {
                     return Ok(false);
                 };
-                body.peers = basis.peers;
-                self.execute_sql_command(at, directive, basis)
+                server.peers = basis.peers;
+                self.execute_sql_command(at, command, basis)
             }
         }
     }
 
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "other commands change no modeled state"
+    )]
     fn execute_sql_command(
         &mut self,
         at: usize,
-        directive: &AgentCommand,
+        command: &AgentCommand,
         basis: DelayedAction,
     ) -> Result<bool, Violation> {
-        match directive {
+        match command {
             AgentCommand::StartReplication {
                 source_uuid,
                 within,
@@ -116,38 +111,24 @@ impl ModelState {
             AgentCommand::Open { k } => self.enable_writes(at, *k, basis),
             AgentCommand::Freeze { .. } => Ok(self.freeze(at, basis.version)),
             AgentCommand::DiscardRelayLogs { kept } => self.discard_relay_logs(at, kept),
-            AgentCommand::CatchUp => Ok(self.update_server(at, |body| {
-                body.applier = body.source.is_some();
+            AgentCommand::CatchUp => Ok(self.update_server(at, |server| {
+                server.applier = server.source.is_some();
                 true
             })),
-            AgentCommand::ServeReads => Ok(self.update_server(at, |body| {
-                let may = body.applier && body.access != ClientAccess::Writes;
+            AgentCommand::ServeReads => Ok(self.update_server(at, |server| {
+                let may = server.applier && server.access != ClientAccess::Writes;
                 if may {
-                    body.access = ClientAccess::Reads;
+                    server.access = ClientAccess::Reads;
                 }
                 may
             })),
-            AgentCommand::CloseReads => Ok(self.update_server(at, |body| {
-                body.access = ClientAccess::Closed;
+            AgentCommand::CloseReads => Ok(self.update_server(at, |server| {
+                server.access = ClientAccess::Closed;
                 true
             })),
-            AgentCommand::EnsureApp
-            | AgentCommand::Enforce
-            | AgentCommand::RevertSettings { .. } => Ok(true),
-            // Reads before the opening are strict here.
-            AgentCommand::OpenReads
-            | AgentCommand::RenewUuid
-            | AgentCommand::CommitEmpty { .. }
-            | AgentCommand::Initialize
-            | AgentCommand::Clone { .. }
-            | AgentCommand::DropArchive { .. }
-            | AgentCommand::Boot
-            | AgentCommand::Resume
-            | AgentCommand::Fence
-            | AgentCommand::FenceSelf
-            | AgentCommand::Stop
-            | AgentCommand::TruncateBinlog { .. }
-            | AgentCommand::Discard { .. } => Ok(false),
+            // The model uses the `Strict` read policy.
+            AgentCommand::OpenReads => Ok(false),
+            _ => Ok(true),
         }
     }
 
@@ -157,12 +138,12 @@ impl ModelState {
         true
     }
 
-    fn body(&mut self, at: usize) -> Option<&mut ServerState> {
-        self.nodes[at].data.as_mut().filter(|body| body.runs)
+    fn server_mut(&mut self, at: usize) -> Option<&mut ServerState> {
+        self.nodes[at].data.as_mut().filter(|server| server.runs)
     }
 
     fn update_server(&mut self, at: usize, change: impl FnOnce(&mut ServerState) -> bool) -> bool {
-        self.body(at).is_some_and(change)
+        self.server_mut(at).is_some_and(change)
     }
 
     fn is_self_fenced(&self, at: usize, version: Version) -> bool {
@@ -171,47 +152,48 @@ impl ModelState {
             .is_some_and(|fenced| fenced >= version)
     }
 
-    /// Recovery commits what is in the binlog; read-only, offline, receivers stopped.
+    /// Starts read-only, offline and with the receiver stopped, after recovery has committed the
+    /// binlog.
     fn boot(&mut self, at: usize) -> bool {
-        let peers = self.nodes[at].noted_peers;
-        let Some(body) = self.nodes[at].data.as_mut() else {
+        let peers = self.nodes[at].persisted_peers;
+        let Some(server) = self.nodes[at].data.as_mut() else {
             return false;
         };
-        if body.runs {
+        if server.runs {
             return true;
         }
-        *body = ServerState {
+        *server = ServerState {
             runs: true,
-            run: body.run + 1,
-            log: body.log,
-            relay: body.relay,
-            retrieved: body.relay,
+            run: server.run + 1,
+            log: server.log,
+            relay: server.relay,
+            retrieved: server.relay,
             waiting: 0,
             access: ClientAccess::Closed,
             k: 0,
-            source: body.source,
+            source: server.source,
             receiver: ReceiverState::No,
             applier: false,
             acks_on: false,
             active: false,
             position: 0,
-            obeyed: body.obeyed,
+            applied_version: server.applied_version,
             peers,
         };
         true
     }
 
-    /// mysqld is gone; what it had written is in the page cache still.
+    /// Kills mysqld. Its writes remain in the page cache.
     pub(super) fn kill(&mut self, at: usize) {
         let node = &mut self.nodes[at];
-        node.said = None;
-        if let Some(body) = node.data.as_mut().filter(|body| body.runs) {
-            *body = ServerState {
+        node.reported = None;
+        if let Some(server) = node.data.as_mut().filter(|server| server.runs) {
+            *server = ServerState {
                 runs: false,
-                run: body.run,
-                log: body.log,
-                relay: body.relay,
-                source: body.source,
+                run: server.run,
+                log: server.log,
+                relay: server.relay,
+                source: server.source,
                 retrieved: 0,
                 waiting: 0,
                 access: ClientAccess::Closed,
@@ -221,7 +203,7 @@ impl ModelState {
                 acks_on: false,
                 active: false,
                 position: 0,
-                obeyed: body.obeyed,
+                applied_version: server.applied_version,
                 peers: 0,
             };
         }
@@ -232,53 +214,53 @@ impl ModelState {
         let Some(source) = node_of(source_uuid).filter(|source| *source != at) else {
             return false;
         };
-        self.update_server(at, |body| {
-            let errant = (body.executed() | body.retrieved) & !allowed;
-            if body.access == ClientAccess::Writes || errant != 0 {
+        self.update_server(at, |server| {
+            let errant = (server.executed() | server.retrieved) & !allowed;
+            if server.access == ClientAccess::Writes || errant != 0 {
                 return false;
             }
-            let same = body.source == Some((source, source));
-            if same && body.receiver == ReceiverState::Yes && body.applier && !body.acks_on {
+            let same = server.source == Some((source, source));
+            if same && server.receiver == ReceiverState::Yes && server.applier && !server.acks_on {
                 return true;
             }
-            body.acks_on = false;
-            body.active = false;
-            body.receiver = ReceiverState::Connecting;
-            body.applier = true;
-            body.position = 0;
-            body.source = Some((source, source));
+            server.acks_on = false;
+            server.active = false;
+            server.receiver = ReceiverState::Connecting;
+            server.applier = true;
+            server.position = 0;
+            server.source = Some((source, source));
             true
         })
     }
 
     fn enable_acks(&mut self, at: usize, source_uuid: gtid::Uuid) -> bool {
-        self.update_server(at, |body| {
-            let attached = body
+        self.update_server(at, |server| {
+            let attached = server
                 .source
                 .is_some_and(|(_, source)| uuid(source) == source_uuid);
-            if !attached || body.receiver != ReceiverState::Yes {
+            if !attached || server.receiver != ReceiverState::Yes {
                 return false;
             }
-            if body.acks_on && body.active {
+            if server.acks_on && server.active {
                 return true;
             }
-            body.acks_on = true;
-            body.active = false;
-            body.receiver = ReceiverState::Connecting;
+            server.acks_on = true;
+            server.active = false;
+            server.receiver = ReceiverState::Connecting;
             true
         })
     }
 
     fn promote(&mut self, at: usize, until: &GtidSet, k: u32) -> bool {
         let until = self.bits(until);
-        let ready = self.update_server(at, |body| {
-            let replica = body.source.is_some();
-            let stopped = body.receiver == ReceiverState::No && body.relay == 0;
-            let may = body.access != ClientAccess::Writes
-                && until & !body.executed() == 0
+        let ready = self.update_server(at, |server| {
+            let replica = server.source.is_some();
+            let stopped = server.receiver == ReceiverState::No && server.relay == 0;
+            let may = server.access != ClientAccess::Writes
+                && until & !server.executed() == 0
                 && (!replica || stopped);
             if may && replica {
-                reset_replica(body);
+                reset_replica(server);
             }
             may
         });
@@ -286,8 +268,8 @@ impl ModelState {
     }
 
     fn set_semi_sync(&mut self, at: usize, k: u32) -> bool {
-        let there = self.update_server(at, |body| {
-            body.k = k;
+        let there = self.update_server(at, |server| {
+            server.k = k;
             true
         });
         self.release(at);
@@ -305,11 +287,11 @@ impl ModelState {
         }
         let first = self
             .running_server(at)
-            .is_some_and(|body| body.access != ClientAccess::Writes);
-        let opened = self.update_server(at, |body| {
-            let may = body.source.is_none() && body.k == k;
+            .is_some_and(|server| server.access != ClientAccess::Writes);
+        let opened = self.update_server(at, |server| {
+            let may = server.source.is_none() && server.k == k;
             if may {
-                body.access = ClientAccess::Writes;
+                server.access = ClientAccess::Writes;
             }
             may
         });
@@ -321,10 +303,10 @@ impl ModelState {
 
     /// super_read_only does not return while commits wait (fact 23).
     fn freeze(&mut self, at: usize, version: Version) -> bool {
-        let frozen = self.update_server(at, |body| {
-            let may = body.waiting == 0;
-            if may && body.access == ClientAccess::Writes {
-                body.access = ClientAccess::Reads;
+        let frozen = self.update_server(at, |server| {
+            let may = server.waiting == 0;
+            if may && server.access == ClientAccess::Writes {
+                server.access = ClientAccess::Reads;
             }
             may
         });
@@ -336,49 +318,49 @@ impl ModelState {
 
     fn discard(&mut self, at: usize, kept: &GtidSet) -> Result<bool, Violation> {
         let node = &self.nodes[at];
-        let Some(body) = node.data.as_ref().filter(|body| !body.runs) else {
+        let Some(server) = node.data.as_ref().filter(|server| !server.runs) else {
             return Ok(false);
         };
-        self.check_discard(at, body.received(), kept)?;
+        self.check_discard(at, server.received(), kept)?;
         let node = &mut self.nodes[at];
         node.data = None;
-        node.said = None;
-        node.life += 1;
+        node.reported = None;
+        node.incarnation += 1;
         Ok(true)
     }
 
     fn discard_relay_logs(&mut self, at: usize, kept: &GtidSet) -> Result<bool, Violation> {
         let allowed = self.bits(kept);
-        let Some(body) = self.running_server(at) else {
+        let Some(server) = self.running_server(at) else {
             return Ok(false);
         };
-        if body.executed() & !allowed != 0 || body.source.is_none() {
+        if server.executed() & !allowed != 0 || server.source.is_none() {
             return Ok(false);
         }
-        if body.retrieved & !allowed == 0 {
+        if server.retrieved & !allowed == 0 {
             return Ok(true);
         }
-        let relay: TransactionBits = body.relay;
+        let relay: TransactionBits = server.relay;
         self.check_discard(at, relay, kept)?;
-        self.update_server(at, |body| {
-            reset_replica(body);
+        self.update_server(at, |server| {
+            reset_replica(server);
             true
         });
-        self.nodes[at].life += 1;
+        self.nodes[at].incarnation += 1;
         Ok(true)
     }
 }
 
 /// RESET REPLICA ALL.
-fn reset_replica(body: &mut ServerState) {
-    body.receiver = ReceiverState::No;
-    body.applier = false;
-    body.acks_on = false;
-    body.active = false;
-    body.position = 0;
-    body.retrieved = 0;
-    body.relay = 0;
-    body.source = None;
+fn reset_replica(server: &mut ServerState) {
+    server.receiver = ReceiverState::No;
+    server.applier = false;
+    server.acks_on = false;
+    server.active = false;
+    server.position = 0;
+    server.retrieved = 0;
+    server.relay = 0;
+    server.source = None;
 }
 
 impl ModelState {
@@ -386,6 +368,6 @@ impl ModelState {
         (0..NODE_COUNT)
             .filter(|node| *node != at)
             .filter_map(|node| self.nodes[node].data.as_ref())
-            .fold(0, |all, body| all | body.received())
+            .fold(0, |all, server| all | server.received())
     }
 }

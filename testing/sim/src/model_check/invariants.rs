@@ -11,12 +11,12 @@ use super::state::{
 pub(super) type Violation = String;
 
 impl ModelState {
-    /// Semi-sync is off: waiters are told OK without any acknowledgement (fact 6).
+    /// Disabling semi-sync confirms the waiting commits without acknowledgement (fact 6).
     pub(super) fn release(&mut self, at: usize) {
-        let body = self.nodes[at].data.as_mut();
-        if let Some(body) = body.filter(|body| body.runs && body.k == 0) {
-            self.weakly |= body.waiting;
-            body.waiting = 0;
+        let server = self.nodes[at].data.as_mut();
+        if let Some(server) = server.filter(|server| server.runs && server.k == 0) {
+            self.unacknowledged |= server.waiting;
+            server.waiting = 0;
         }
     }
 
@@ -27,11 +27,11 @@ impl ModelState {
         upto: TransactionBits,
         tables: &InternTables,
     ) -> Result<(), Violation> {
-        let Some(body) = self.nodes[at].data.as_mut().filter(|body| body.runs) else {
+        let Some(server) = self.nodes[at].data.as_mut().filter(|server| server.runs) else {
             return Ok(());
         };
-        let released = body.waiting & upto;
-        body.waiting &= !upto;
+        let released = server.waiting & upto;
+        server.waiting &= !upto;
         self.acknowledged |= released;
         if released == 0 {
             return Ok(());
@@ -70,8 +70,8 @@ impl ModelState {
         received: TransactionBits,
         kept: &GtidSet,
     ) -> Result<(), Violation> {
-        let told = self.acknowledged | self.weakly;
-        match received & told & !self.received_by_others(at) {
+        let confirmed = self.acknowledged | self.unacknowledged;
+        match received & confirmed & !self.received_by_others(at) {
             0 => Ok(()),
             lost => Err(format!(
                 "I4 NoCommitDiscarded: discarded {}, whose commits returned success (kept {kept})",
@@ -84,12 +84,12 @@ impl ModelState {
         let Some(node) = node_of(member.uuid) else {
             return true;
         };
-        // Hurt by a fault since: it proves nothing any more, and core must know that.
-        if incarnation_id(self.nodes[node].life) != member.incarnation {
+        // A member that has since lost data proves nothing, and core must detect that.
+        if incarnation_id(self.nodes[node].incarnation) != member.incarnation {
             return true;
         }
-        let body = self.nodes[node].data.as_ref();
-        body.is_none_or(|body| set & !body.received() == 0)
+        let server = self.nodes[node].data.as_ref();
+        server.is_none_or(|server| set & !server.received() == 0)
     }
 
     fn check_replicated(&self, record: &Record, set: TransactionBits) -> Result<(), Violation> {
@@ -113,7 +113,7 @@ impl ModelState {
         Ok(())
     }
 
-    /// A record is about to be written over the present one.
+    /// Called before the HA record is updated.
     pub(super) fn check_record(&self, now: &Record, next: &Record) -> Result<(), Violation> {
         if next.version != now.version.next()
             || next.epoch < now.epoch
@@ -132,7 +132,7 @@ impl ModelState {
         }
     }
 
-    /// After every step: R3 between the record and the recorded primary's server.
+    /// Checks after every step that the primary enforces what the HA record promises (R3).
     pub(super) fn check_after_step(&self, tables: &InternTables) -> Result<(), Violation> {
         let record = &tables.records[usize::from(self.record)];
         let Some(primary) = record.primary.as_ref().and_then(|p| node_of(p.uuid)) else {
@@ -140,26 +140,26 @@ impl ModelState {
         };
         let open = self
             .running_server(primary)
-            .filter(|body| body.access == katazuke_core::observed::ClientAccess::Writes);
-        let Some(body) = open.filter(|_| record.k > 0) else {
+            .filter(|server| server.access == katazuke_core::observed::ClientAccess::Writes);
+        let Some(server) = open.filter(|_| record.k > 0) else {
             return Ok(());
         };
-        if body.k < record.k {
+        if server.k < record.k {
             return Err(format!(
                 "I7 DurabilityEnforced: the primary is writable with k={}, the HA record has k={}",
-                body.k, record.k
+                server.k, record.k
             ));
         }
         let counts = |node: &usize| {
             self.running_server(*node)
                 .is_some_and(|b| b.active && b.source == Some((primary, primary)))
-                && body.peers & (1 << node) != 0
+                && server.peers & (1 << node) != 0
         };
         let is_member = |node: &usize| record.ackers.iter().any(|m| m.uuid == uuid(*node));
         match (0..NODE_COUNT).filter(counts).find(|node| !is_member(node)) {
             None => Ok(()),
-            Some(who) => Err(format!(
-                "I7 DurabilityEnforced: shop-{who} acknowledges but is not in the HA record"
+            Some(acker) => Err(format!(
+                "I7 DurabilityEnforced: shop-{acker} acknowledges but is not in the HA record"
             )),
         }
     }

@@ -72,21 +72,21 @@ pub fn check_budgets(
 /// The result of checking one budget.
 #[derive(Debug, Clone)]
 pub struct ModelCheckReport {
-    /// What could go wrong.
+    /// The limits of the search.
     pub budget: SearchBudget,
-    /// Different states.
+    /// The number of distinct states.
     pub states: usize,
-    /// Steps between them.
+    /// The number of transitions.
     pub steps: u64,
-    /// Longest of the shortest paths.
+    /// The depth of the search.
     pub depth: u32,
-    /// Whether everything within the budget was seen.
+    /// Whether every state within the budget was visited.
     pub complete: bool,
-    /// Situations that were judged, in how many states.
+    /// The number of states in each situation.
     pub situations: BTreeMap<String, u64>,
-    /// The invariant that broke, with its sentence.
+    /// The violated invariant and its message.
     pub broken: Option<String>,
-    /// The steps to it, in words.
+    /// The steps that lead to the violation.
     pub path: Vec<String>,
 }
 

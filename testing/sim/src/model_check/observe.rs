@@ -95,25 +95,25 @@ impl ModelState {
     }
 
     fn agent(&self, index: usize, node: &Node) -> Agent {
-        let said = node.said.as_deref().or(node.data.as_ref());
+        let reported = node.reported.as_deref().or(node.data.as_ref());
         let gated = || Mysqld::Stopped {
             failed_starts: 0,
             message: None,
         };
         Agent {
-            incarnation: incarnation_id(node.life),
+            incarnation: incarnation_id(node.incarnation),
             seen_version: node.seen,
             self_fenced: node.self_fenced,
             not_strict: (0..8)
                 .filter(|e| node.not_strict & (1 << e) != 0)
                 .map(Epoch)
                 .collect(),
-            volume: match said {
+            volume: match reported {
                 None => Volume::Empty,
-                Some(body) => Volume::Data(self.on_disk(index, body)),
+                Some(server) => Volume::Data(self.on_disk(index, server)),
             },
-            mysqld: match said.filter(|body| body.runs) {
-                Some(body) => Mysqld::Running(self.server(index, body)),
+            mysqld: match reported.filter(|server| server.runs) {
+                Some(server) => Mysqld::Running(self.server(index, server)),
                 None => gated(),
             },
             terminating: false,
@@ -134,19 +134,20 @@ impl ModelState {
     /// Returns the time since the receiver last received data from its source.
     fn source_idle_ms(&self, index: usize) -> Option<u64> {
         let (source, _) = self.running_server(index)?.source?;
-        let hears = self.running_server(source).is_some() && self.is_reachable(index, Some(source));
-        Some(if hears { 0 } else { LONG_ELAPSED_MS })
+        let is_receiving =
+            self.running_server(source).is_some() && self.is_reachable(index, Some(source));
+        Some(if is_receiving { 0 } else { LONG_ELAPSED_MS })
     }
 
-    fn on_disk(&self, index: usize, body: &ServerState) -> DataDirState {
+    fn on_disk(&self, index: usize, server: &ServerState) -> DataDirState {
         DataDirState {
             uuid: Some(uuid(index)),
-            binlog: self.gtids(body.log),
-            relay: self.gtids(body.relay),
+            binlog: self.gtids(server.log),
+            relay: self.gtids(server.relay),
             last_binlogs: vec![BinlogSummary {
-                gtids: self.gtids(body.log),
+                gtids: self.gtids(server.log),
                 order: Vec::new(),
-                // Recovered, so that nothing is ever cut off here: what is proved is discarded.
+                // Report the binlog as recovered, so that core re-clones instead of truncating.
                 in_use: false,
                 stopped: false,
             }],
@@ -154,27 +155,27 @@ impl ModelState {
         }
     }
 
-    fn server(&self, index: usize, body: &ServerState) -> Server {
+    fn server(&self, index: usize, server: &ServerState) -> Server {
         Server {
-            as_of_version: body.obeyed,
+            as_of_version: server.applied_version,
             uuid: uuid(index),
             version: (9, 7, 4),
-            executed: self.gtids(body.executed()),
-            last_binlog: self.gtids(body.log),
-            binlog_end: binlog_position(body.position_after(body.log)),
-            access: body.access,
-            semi_sync: (body.k > 0).then_some(body.k),
+            executed: self.gtids(server.executed()),
+            last_binlog: self.gtids(server.log),
+            binlog_end: binlog_position(server.position_after(server.log)),
+            access: server.access,
+            semi_sync: (server.k > 0).then_some(server.k),
             relay_log: RelayLogDurability::Written,
-            has_waiting_commits: body.waiting != 0,
-            stalled: body.waiting != 0,
-            replication: body.source.map(|(_, source)| Replication {
+            has_waiting_commits: server.waiting != 0,
+            stalled: server.waiting != 0,
+            replication: server.source.map(|(_, source)| Replication {
                 source: Some(uuid(source)),
-                receiver: body.receiver,
-                applier: body.applier,
-                retrieved: self.gtids(body.retrieved),
-                position: binlog_position(body.position),
-                semi_sync_enabled: body.acks_on,
-                semi_sync_active: body.active,
+                receiver: server.receiver,
+                applier: server.applier,
+                retrieved: self.gtids(server.retrieved),
+                position: binlog_position(server.position),
+                semi_sync_enabled: server.acks_on,
+                semi_sync_active: server.active,
                 lag_seconds: Some(0),
                 relay_log_full: false,
                 applier_lock_wait: None,
@@ -188,7 +189,7 @@ impl ModelState {
             source: None,
             unlocked_accounts: Some(
                 (0..NODE_COUNT)
-                    .filter(|n| body.peers & (1 << n) != 0)
+                    .filter(|n| server.peers & (1 << n) != 0)
                     .map(ordinal)
                     .collect(),
             ),

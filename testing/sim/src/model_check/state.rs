@@ -21,7 +21,7 @@ pub(super) type TransactionBits = u8;
 )]
 pub(super) struct ServerState {
     pub(super) runs: bool,
-    /// Which of its mysqlds.
+    /// Counts the starts of mysqld.
     pub(super) run: u8,
     /// The binlog: durable, waiters included.
     pub(super) log: TransactionBits,
@@ -33,18 +33,18 @@ pub(super) struct ServerState {
     pub(super) access: ClientAccess,
     /// Source semi-sync; 0 is off.
     pub(super) k: u32,
-    /// Whom it follows: the instance and the server.
+    /// The replication source.
     pub(super) source: Option<(usize, usize)>,
     pub(super) receiver: ReceiverState,
     pub(super) applier: bool,
     pub(super) acks_on: bool,
     /// This connection declared itself semi-sync.
     pub(super) active: bool,
-    /// Received up to here.
+    /// The received position in the source's binlog.
     pub(super) position: u8,
-    /// Highest version obeyed.
-    pub(super) obeyed: Version,
-    /// Whose replication accounts are open.
+    /// The highest version of an executed command.
+    pub(super) applied_version: Version,
+    /// The instances whose replication accounts are unlocked.
     pub(super) peers: u8,
 }
 
@@ -52,23 +52,22 @@ pub(super) struct ServerState {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Node {
     pub(super) up: bool,
-    /// Its incarnation.
-    pub(super) life: u8,
+    pub(super) incarnation: u8,
     /// `None`: the volume is empty.
     pub(super) data: Option<ServerState>,
     /// Persisted: the highest version seen.
     pub(super) seen: Version,
-    /// Persisted: whose accounts a boot opens.
-    pub(super) noted_peers: u8,
-    /// Persisted: the version.
+    /// Persisted: the replication accounts to unlock at startup.
+    pub(super) persisted_peers: u8,
+    /// Persisted: the version of the last `FenceSelf`.
     pub(super) self_fenced: Option<Version>,
-    /// Persisted: epochs in which it may have answered OK without ACKs.
+    /// Persisted: the epochs in which commits may have been confirmed without ACKs.
     pub(super) not_strict: u8,
-    /// What its agent says, where that is older than what is.
-    pub(super) said: Option<Box<ServerState>>,
+    /// The agent's report, if it is stale.
+    pub(super) reported: Option<Box<ServerState>>,
     /// Version at which it refused to freeze.
     pub(super) refused: Version,
-    /// ACKs on their way to (instance, run of its mysqld), and for what.
+    /// ACKs in flight: the target instance, the run of its mysqld and the transactions.
     pub(super) acking: Option<(usize, u8, TransactionBits)>,
 }
 
@@ -85,15 +84,15 @@ pub(super) struct DelayedAction {
 pub struct SearchBudget {
     /// Kills, power losses and cuts.
     pub faults: u8,
-    /// Actions that are held back for as long as it pleases.
+    /// Actions that are delayed indefinitely.
     pub late: u8,
-    /// Looks of an agent that are not told at once.
+    /// Stale agent reports.
     pub stale: u8,
-    /// Writes of clients.
+    /// Client writes.
     pub writes: u8,
-    /// Switchovers asked for.
+    /// Switchover requests.
     pub requests: u8,
-    /// The record's version at most; what goes beyond is not followed.
+    /// The highest HA record version to explore.
     pub versions: u64,
 }
 
@@ -110,7 +109,7 @@ pub(super) struct ModelState {
     pub(super) cut: u8,
     pub(super) requested: bool,
     pub(super) acknowledged: TransactionBits,
-    pub(super) weakly: TransactionBits,
+    pub(super) unacknowledged: TransactionBits,
     pub(super) left: SearchBudget,
 }
 
@@ -200,14 +199,14 @@ impl ServerState {
             acks_on: true,
             active: true,
             position: 1,
-            obeyed: Version(1),
+            applied_version: Version(1),
             peers,
         }
     }
 }
 
 impl ModelState {
-    /// Healthy: the first instance is the primary, the others are its ackers.
+    /// A Healthy cluster whose first instance is the primary.
     pub(super) fn healthy(tables: &mut InternTables, budget: SearchBudget) -> ModelState {
         let record = Record {
             version: Version(1),
@@ -234,13 +233,13 @@ impl ModelState {
             };
             Node {
                 up: true,
-                life: 1,
+                incarnation: 1,
                 data: Some(if index == 0 { primary } else { replica }),
                 seen: Version(1),
-                noted_peers: peers,
+                persisted_peers: peers,
                 self_fenced: None,
                 not_strict: 0,
-                said: None,
+                reported: None,
                 refused: Version(0),
                 acking: None,
             }
@@ -253,7 +252,7 @@ impl ModelState {
             cut: 0,
             requested: false,
             acknowledged: 0,
-            weakly: 0,
+            unacknowledged: 0,
             left: budget,
         }
     }
@@ -265,7 +264,7 @@ impl ModelState {
 
     pub(super) fn running_server(&self, node: usize) -> Option<&ServerState> {
         let node = &self.nodes[node];
-        node.data.as_ref().filter(|body| node.up && body.runs)
+        node.data.as_ref().filter(|server| node.up && server.runs)
     }
 
     /// Bits as GTIDs.

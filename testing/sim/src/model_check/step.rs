@@ -11,40 +11,40 @@ use super::state::{DelayedAction, InternTables, ModelState, NODE_COUNT, link_bit
 /// An atomic state transition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Step {
-    /// A client writes at an open server.
+    /// A client writes on a writable server.
     Write(usize),
-    /// A receiver that tries is attached.
+    /// A connecting receiver connects.
     Connect(usize),
-    /// A receiver takes the next transaction, or sees that its line is dead.
+    /// A receiver gets the next transaction, or detects a dead connection.
     Receive(usize),
     /// An acknowledgement arrives.
     Ack(usize),
-    /// An applier does what there is.
+    /// An applier applies its relay logs.
     Apply(usize),
-    /// An operator looks, decides, and all of it is done at once,
+    /// An operator plans, and all actions are executed immediately.
     PassAll,
-    /// all but one action, which is held back,
+    /// An operator plans, and one action is delayed.
     PassWithout(usize),
-    /// or only the first so many, and the operator is gone.
+    /// An operator plans, and dies after the given number of actions.
     PassOnly(usize),
-    /// What was held back arrives.
+    /// A delayed action arrives.
     DeliverDelayed(usize),
-    /// An agent looks, and tells it later,
+    /// An agent's report becomes stale.
     CaptureState(usize),
-    /// which is now.
+    /// An agent's report is refreshed.
     RefreshState(usize),
     /// SIGKILL of a mysqld.
     Kill(usize),
-    /// Power: memory and what was not fsynced are gone.
+    /// A node loses power, and with it all unsynced data.
     PowerOff(usize),
-    /// A machine is back.
+    /// A node restarts.
     PowerOn(usize),
     CutLink(u8),
-    /// and whole again.
+    /// A link is restored.
     RestoreLink(u8),
-    /// A switchover is asked for,
+    /// A switchover is requested.
     RequestSwitchover,
-    /// and not any more.
+    /// The switchover request is withdrawn.
     CancelSwitchover,
 }
 
@@ -89,10 +89,10 @@ fn add_server_steps(
     tables: &InternTables,
     next: &mut Vec<Successor>,
 ) {
-    let Some(body) = state.running_server(node) else {
+    let Some(server) = state.running_server(node) else {
         return;
     };
-    if state.left.writes > 0 && body.access == ClientAccess::Writes {
+    if state.left.writes > 0 && server.access == ClientAccess::Writes {
         push(next, Step::Write(node), Ok(state.clone().write(node)));
     }
     let changes: [(Step, ServerTransition); 3] = [
@@ -118,14 +118,14 @@ fn add_server_steps(
         };
         push(next, Step::Ack(node), state);
     }
-    if state.nodes[node].said.is_some() {
+    if state.nodes[node].reported.is_some() {
         let mut then = state.clone();
-        then.nodes[node].said = None;
+        then.nodes[node].reported = None;
         push(next, Step::RefreshState(node), Ok(then));
     } else if state.left.stale > 0 {
         let mut then = state.clone();
         then.left.stale -= 1;
-        then.nodes[node].said = Some(Box::new(body.clone()));
+        then.nodes[node].reported = Some(Box::new(server.clone()));
         push(next, Step::CaptureState(node), Ok(then));
     }
 }
@@ -150,9 +150,9 @@ fn add_fault_steps(state: &ModelState, node: usize, next: &mut Vec<Successor>) {
     then.left.faults -= 1;
     then.kill(node);
     then.nodes[node].up = false;
-    then.nodes[node].life += 1;
-    if let Some(body) = &mut then.nodes[node].data {
-        body.relay = 0;
+    then.nodes[node].incarnation += 1;
+    if let Some(server) = &mut then.nodes[node].data {
+        server.relay = 0;
     }
     push(next, Step::PowerOff(node), Ok(then));
 }
@@ -219,10 +219,10 @@ fn add_reconcile_steps(
         if state.left.late == 0 {
             break;
         }
-        let without = deliver_partially(state, &actions, (held, true), tables);
+        let without = deliver_partially(state, &actions, held, true, tables);
         push(next, Step::PassWithout(held), without);
         if held + 1 < actions.len() {
-            let only = deliver_partially(state, &actions, (held, false), tables);
+            let only = deliver_partially(state, &actions, held, false, tables);
             push(next, Step::PassOnly(held), only);
         }
     }
@@ -233,7 +233,8 @@ fn add_reconcile_steps(
 fn deliver_partially(
     state: &ModelState,
     actions: &[(Action, DelayedAction)],
-    (held, goes_on): (usize, bool),
+    held: usize,
+    delivers_rest: bool,
     tables: &mut InternTables,
 ) -> Result<ModelState, Violation> {
     let mut then = state.clone();
@@ -241,7 +242,7 @@ fn deliver_partially(
     for (index, (action, late)) in actions.iter().enumerate() {
         if index == held {
             then.late.push(*late);
-        } else if index < held || goes_on {
+        } else if index < held || delivers_rest {
             then.deliver(action, *late, tables)?;
         }
     }
@@ -270,7 +271,7 @@ impl ModelState {
         match action {
             Action::WriteRecord(record) => {
                 let now = tables.records[usize::from(self.record)].clone();
-                // R1; and what is beyond the bound is not followed.
+                // Compare-and-swap (R1). Versions beyond the budget are not explored.
                 if now.version != basis.version || record.version.0 > self.left.versions {
                     return Ok(());
                 }
@@ -298,42 +299,43 @@ impl ModelState {
         let bit = 1 << self.writers.len();
         self.writers.push(at);
         self.left.writes -= 1;
-        if let Some(body) = &mut self.nodes[at].data {
-            body.log |= bit;
-            body.waiting |= bit;
+        if let Some(server) = &mut self.nodes[at].data {
+            server.log |= bit;
+            server.waiting |= bit;
         }
         self.release(at);
         self
     }
 
     pub(super) fn connect(&mut self, at: usize) -> bool {
-        let Some((source, server)) = self.running_server(at).and_then(|body| body.source) else {
+        let Some((source, expected)) = self.running_server(at).and_then(|server| server.source)
+        else {
             return false;
         };
         let Some(there) = self.running_server(source).cloned() else {
             return false;
         };
-        let may = self.is_reachable(at, Some(source)) && source == server;
-        let Some(body) = self.nodes[at].data.as_mut().filter(|_| may) else {
+        let may = self.is_reachable(at, Some(source)) && source == expected;
+        let Some(server) = self.nodes[at].data.as_mut().filter(|_| may) else {
             return false;
         };
-        if body.receiver != ReceiverState::Connecting || there.peers & (1 << at) == 0 {
+        if server.receiver != ReceiverState::Connecting || there.peers & (1 << at) == 0 {
             return false;
         }
-        body.receiver = ReceiverState::Yes;
-        body.active = body.acks_on;
-        body.position = there.position_after(body.received());
+        server.receiver = ReceiverState::Yes;
+        server.active = server.acks_on;
+        server.position = there.position_after(server.received());
         true
     }
 
     fn receive(&mut self, at: usize) -> bool {
-        let Some(body) = self
+        let Some(server) = self
             .running_server(at)
             .filter(|b| b.receiver == ReceiverState::Yes)
         else {
             return false;
         };
-        let Some((source, _)) = body.source else {
+        let Some((source, _)) = server.source else {
             return false;
         };
         let there = self
@@ -342,38 +344,38 @@ impl ModelState {
         let Some(there) = there.cloned() else {
             return self.disconnect_from_source(at);
         };
-        let lacks = there.log & !body.received();
+        let lacks = there.log & !server.received();
         let bit = lacks & lacks.wrapping_neg();
         let node = &mut self.nodes[at];
-        let Some(body) = node.data.as_mut().filter(|_| bit != 0) else {
+        let Some(server) = node.data.as_mut().filter(|_| bit != 0) else {
             return false;
         };
-        body.relay |= bit;
-        body.retrieved |= bit;
-        body.position = there.position_after(body.received());
-        if body.active {
-            let upto = there.log & body.received();
+        server.relay |= bit;
+        server.retrieved |= bit;
+        server.position = there.position_after(server.received());
+        if server.active {
+            let upto = there.log & server.received();
             node.acking = Some((source, there.run, upto));
         }
         true
     }
 
     fn disconnect_from_source(&mut self, at: usize) -> bool {
-        if let Some(body) = &mut self.nodes[at].data {
-            body.receiver = ReceiverState::Connecting;
-            body.active = false;
+        if let Some(server) = &mut self.nodes[at].data {
+            server.receiver = ReceiverState::Connecting;
+            server.active = false;
         }
         true
     }
 
     fn apply(&mut self, at: usize) -> bool {
-        let Some(body) = self.nodes[at].data.as_mut() else {
+        let Some(server) = self.nodes[at].data.as_mut() else {
             return false;
         };
-        let may = body.applier && body.relay != 0;
+        let may = server.applier && server.relay != 0;
         if may {
-            body.log |= body.relay;
-            body.relay = 0;
+            server.log |= server.relay;
+            server.relay = 0;
         }
         may
     }
@@ -388,8 +390,8 @@ pub(super) fn describe_step(step: Step, state: &ModelState, tables: &InternTable
     let late = |index: usize| match state.late.get(index) {
         Some(late) => {
             let action = tables.actions[usize::from(late.action)].clone();
-            let words = katazuke_core::notation::format_plan("shop", &Plan::Do(vec![action]));
-            format!("v={} {}", late.version, words.trim_end())
+            let text = katazuke_core::notation::format_plan("shop", &Plan::Do(vec![action]));
+            format!("v={} {}", late.version, text.trim_end())
         }
         None => String::new(),
     };

@@ -22,9 +22,9 @@ use crate::kube::Pod;
 use crate::mysqld::{AfterFreeze, CommitOrigin, Mysqld, PendingFreeze, Process, Server};
 use crate::world::{ClusterConfig, Simulation};
 
-/// Longer than every wait of the model but replica_net_timeout.
+/// Exceeds every delay in the model except `replica_net_timeout`.
 const SETTLE_TIME_MS: u64 = 5_000;
-/// super_read_only of `Freeze`.
+/// The timeout for setting `super_read_only`.
 const FREEZE_TIMEOUT_MS: u64 = 1_000;
 
 /// A client's write.
@@ -32,7 +32,7 @@ const FREEZE_TIMEOUT_MS: u64 = 1_000;
 struct ClientWrite {
     at: ServerId,
     tx: Option<TransactionId>,
-    told: WriteResult,
+    result: WriteResult,
 }
 
 /// A set of simulated servers driven by a script.
@@ -51,24 +51,24 @@ impl ModelServers {
             when_short: ReplicaShortagePolicy::Block,
             reads: ReadPolicy::Available,
         };
-        let mut stand = ModelServers {
+        let mut model = ModelServers {
             world: Simulation::new(1, setting, false),
             names: UuidAliases::default(),
             writes: Vec::new(),
         };
         for number in 0..servers {
-            stand.add_server(ServerId(number), servers);
+            model.add_server(ServerId(number), servers);
         }
-        // Nothing happens by itself any more.
-        stand.world.queue.clear();
+        // Cancel all background events.
+        model.world.queue.clear();
         for number in 0..servers {
-            stand.boot(number as usize);
+            model.boot(number as usize);
             // As after RESET BINARY LOGS AND GTIDS: one file.
-            if let Some((_, data)) = stand.world.server_and_data(number as usize) {
+            if let Some((_, data)) = model.world.server_and_data(number as usize) {
                 let _made_by_new = data.files.remove(0);
             }
         }
-        stand
+        model
     }
 
     fn add_server(&mut self, name: ServerId, servers: u32) {
@@ -88,7 +88,7 @@ impl ModelServers {
         if let Some(volume) = self.world.volume_of_mut(id) {
             let data = DataDir::new(uuid, gtid::GtidSet::new());
             volume.content = VolumeContent::Data(Box::new(data));
-            volume.noted.peers = (0..servers).map(Ordinal).collect();
+            volume.persisted.peers = (0..servers).map(Ordinal).collect();
         }
     }
 
@@ -110,7 +110,7 @@ impl ModelServers {
         loop {
             let until = self.world.now + SETTLE_TIME_MS;
             while self.world.step(until) {}
-            // What hung behind a freeze goes on, and then comes to rest as well.
+            // Writes that a freeze blocked continue, so the model must settle again.
             if !self.advance_writes() {
                 return;
             }
@@ -121,7 +121,7 @@ impl ModelServers {
         self.writes.push(ClientWrite {
             at,
             tx: None,
-            told: WriteResult::Waits,
+            result: WriteResult::Waits,
         });
         self.advance_writes();
         StepResult::Done
@@ -129,9 +129,9 @@ impl ModelServers {
 
     fn kill_client(&mut self, number: usize) -> StepResult {
         if let Some(write) = self.writes.get_mut(number.saturating_sub(1))
-            && write.told == WriteResult::Waits
+            && write.result == WriteResult::Waits
         {
-            write.told = WriteResult::Lost;
+            write.result = WriteResult::Lost;
         }
         StepResult::Done
     }
@@ -205,7 +205,7 @@ impl ModelServers {
             Switch::Off => peers.remove(&ordinal),
         };
         if let Some(volume) = self.world.volume_of_mut(process_id(at)) {
-            change(&mut volume.noted.peers);
+            change(&mut volume.persisted.peers);
         }
         self.update_server(at, |server, _, _| {
             change(&mut server.peers);
@@ -252,7 +252,7 @@ impl ModelServers {
                 let kept = data.without_last(count);
                 drop(data.truncate_binlog(&kept));
             }
-            FileChange::RemoveAutoCnf => data.nameless = true,
+            FileChange::RemoveAutoCnf => data.needs_new_uuid = true,
         }
         StepResult::Done
     }
@@ -303,9 +303,9 @@ impl ModelServers {
     fn terminate(
         &mut self,
         name: ServerId,
-        how: impl FnOnce(&mut Simulation, usize),
+        change: impl FnOnce(&mut Simulation, usize),
     ) -> StepResult {
-        how(&mut self.world, process_id(name));
+        change(&mut self.world, process_id(name));
         self.collect_commit_results();
         self.disconnect_clients(name);
         StepResult::Done
@@ -314,8 +314,8 @@ impl ModelServers {
     /// Marks the server's pending writes as lost.
     fn disconnect_clients(&mut self, name: ServerId) {
         for write in &mut self.writes {
-            if write.at == name && write.told == WriteResult::Waits {
-                write.told = WriteResult::Lost;
+            if write.at == name && write.result == WriteResult::Waits {
+                write.result = WriteResult::Lost;
             }
         }
     }
@@ -339,7 +339,7 @@ impl ModelServers {
         }
     }
 
-    /// What the recipient had is gone before the donor gives anything (fact 16).
+    /// The recipient's data is deleted before the donor sends any (fact 16).
     fn clone_from(&mut self, to: ServerId, from: ServerId) -> StepResult {
         let to = process_id(to);
         let Some(run) = self.server(from).map(|server| server.run) else {
@@ -366,11 +366,11 @@ impl ModelServers {
             let Some(write) = self.writes.get(number).copied() else {
                 continue;
             };
-            if write.told != WriteResult::Waits || write.tx.is_some() {
+            if write.result != WriteResult::Waits || write.tx.is_some() {
                 continue;
             }
             let after = self.advance_write(write);
-            moved |= after.tx.is_some() || after.told != WriteResult::Waits;
+            moved |= after.tx.is_some() || after.result != WriteResult::Waits;
             if let Some(write) = self.writes.get_mut(number) {
                 *write = after;
             }
@@ -381,8 +381,8 @@ impl ModelServers {
 
     fn advance_write(&mut self, mut write: ClientWrite) -> ClientWrite {
         match self.server(write.at) {
-            Some(server) if server.offline => write.told = WriteResult::Refused,
-            Some(server) if server.read_only => write.told = WriteResult::Refused,
+            Some(server) if server.offline => write.result = WriteResult::Refused,
+            Some(server) if server.read_only => write.result = WriteResult::Refused,
             // Fact 9: no error, until the freeze has happened.
             Some(server) if server.freezing.is_some() => {}
             Some(_) => {
@@ -392,21 +392,21 @@ impl ModelServers {
                 }
                 self.world.release(at);
             }
-            None => write.told = WriteResult::Refused,
+            None => write.result = WriteResult::Refused,
         }
         write
     }
 
     fn collect_commit_results(&mut self) {
-        let told = self
+        let result = self
             .world
             .acknowledged
             .union(&self.world.unacknowledged_commits);
         for write in &mut self.writes {
-            if write.told == WriteResult::Waits
-                && write.tx.is_some_and(|tx| contains_gtid(&told, tx))
+            if write.result == WriteResult::Waits
+                && write.tx.is_some_and(|tx| contains_gtid(&result, tx))
             {
-                write.told = WriteResult::Ok;
+                write.result = WriteResult::Ok;
             }
         }
     }

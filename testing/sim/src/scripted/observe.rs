@@ -30,7 +30,7 @@ impl ModelServers {
             .into_iter()
             .map(|name| (name, self.server_snapshot(name)))
             .collect();
-        let writes = self.writes.iter().map(|write| write.told).collect();
+        let writes = self.writes.iter().map(|write| write.result).collect();
         ClusterSnapshot { servers, writes }
     }
 
@@ -48,7 +48,7 @@ impl ModelServers {
     }
 
     fn running_snapshot(&self, server: &Server, data: &DataDir) -> RunningSnapshot {
-        let words = |set: &GtidSet| self.names.format_set(set);
+        let format_set = |set: &GtidSet| self.names.format_set(set);
         let access = match (server.read_only, server.offline) {
             (true, true) => "closed",
             (true, false) => "reads",
@@ -57,9 +57,9 @@ impl ModelServers {
         };
         RunningSnapshot {
             uuid: self.names.alias(data.uuid),
-            executed: words(&server.executed(data)),
-            received: words(&server.received(data)),
-            purged: words(&data.base),
+            executed: format_set(&server.executed(data)),
+            received: format_set(&server.received(data)),
+            purged: format_set(&data.base),
             access,
             semi_sync: server.k,
             waiting: !server.waiting.is_empty(),
@@ -86,8 +86,8 @@ impl ModelServers {
     }
 
     fn disk_snapshot(&self, data: &DataDir) -> DiskSnapshot {
-        let said = data.on_disk();
-        let tail = said
+        let reported = data.on_disk();
+        let tail = reported
             .last_binlogs
             .iter()
             .filter(|file| file.stopped || !file.gtids.is_empty())
@@ -98,7 +98,7 @@ impl ModelServers {
             })
             .collect();
         DiskSnapshot {
-            binlog: self.names.format_set(&said.binlog),
+            binlog: self.names.format_set(&reported.binlog),
             tail,
         }
     }

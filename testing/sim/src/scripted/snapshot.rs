@@ -20,10 +20,10 @@ pub struct ClusterSnapshot {
 /// The result of a write as seen by its client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WriteResult {
-    /// Nothing yet.
+    /// No response yet.
     Waits,
     Ok,
-    /// The connection is gone: unknown.
+    /// The connection was lost, so the result is unknown.
     Lost,
     /// An error before anything was done.
     Refused,
@@ -34,9 +34,9 @@ pub enum WriteResult {
 pub enum ServerSnapshot {
     /// mysqld runs.
     Up(Box<RunningSnapshot>),
-    /// It does not.
+    /// mysqld is stopped.
     Down(DiskSnapshot),
-    /// It receives a clone.
+    /// The server is receiving a clone.
     Cloning,
     /// The server is suspended (SIGSTOP) and cannot be queried.
     Paused,
@@ -60,7 +60,7 @@ pub struct RunningSnapshot {
     /// Whether commits wait.
     pub waiting: bool,
     pub replica: Option<ReplicaSnapshot>,
-    /// What is on disk.
+    /// The data directory.
     pub disk: DiskSnapshot,
 }
 
@@ -82,9 +82,9 @@ pub struct ReplicaSnapshot {
 pub enum AckState {
     /// Neither.
     Off,
-    /// The variable alone: from the next attachment on.
+    /// Only the variable is set, which affects the next connection.
     FromNextAttachment,
-    /// The connection alone: until it ends.
+    /// Only the current connection is semi-sync.
     UntilDetached,
     /// Both.
     On,
@@ -105,9 +105,9 @@ impl AckState {
 /// A data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DiskSnapshot {
-    /// Everything in the binlogs, and what came by clone.
+    /// The GTIDs in the binlogs, plus the cloned ones.
     pub binlog: String,
-    /// Of the last two files those that say anything.
+    /// The last two files, omitting empty ones.
     pub tail: Vec<BinlogSnapshot>,
 }
 
@@ -116,9 +116,9 @@ pub struct DiskSnapshot {
 pub struct BinlogSnapshot {
     /// Its transactions.
     pub gtids: String,
-    /// A Stop event ends it.
+    /// The file ends with a Stop event.
     pub stopped: bool,
-    /// Its flag (fact 4).
+    /// The in-use flag (fact 4).
     pub in_use: bool,
 }
 
@@ -180,7 +180,7 @@ impl fmt::Display for ClusterSnapshot {
             .writes
             .iter()
             .enumerate()
-            .map(|(number, told)| format!("{} {told:?}", number + 1))
+            .map(|(number, result)| format!("{} {result:?}", number + 1))
             .collect();
         writeln!(to, "  writes: {}", writes.join(", "))
     }

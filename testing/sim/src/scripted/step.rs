@@ -16,16 +16,16 @@ impl std::fmt::Display for ServerId {
 /// One step of a script.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
-    /// A client begins a transaction and waits for its answer, on a connection of its own.
+    /// A client commits a transaction on its own connection and waits for the result.
     Write(ServerId),
     /// KILL of the connection of the n-th write, counted from 1.
     KillClient(usize),
     Process(ServerId, ProcessControl),
-    /// To a running server, on a connection that was opened before.
+    /// Runs a statement on an existing connection.
     Statement(ServerId, Statement),
-    /// To the data of a server that does not run.
+    /// Modifies the files of a stopped server.
     Disk(ServerId, FileChange),
-    /// Everything of `to` is replaced by what `from` has.
+    /// Replaces the data of `to` with a clone of `from`.
     Clone {
         /// The recipient.
         to: ServerId,
@@ -41,7 +41,7 @@ pub enum ProcessControl {
     Kill,
     /// SIGTERM.
     Terminate,
-    /// A start, with everything closed and nothing running.
+    /// Starts offline and read-only, with replication stopped.
     Boot,
     /// The same with relay_log_recovery=ON.
     BootRecovering,
@@ -56,13 +56,13 @@ pub enum Statement {
     Open,
     /// offline_mode.
     Offline(Switch),
-    /// super_read_only, given up after a second.
+    /// Sets `super_read_only` with a timeout of one second.
     Freeze,
-    /// super_read_only without a bound.
+    /// Sets `super_read_only` without a timeout.
     FreezeWithoutTimeout,
     /// Semi-sync of the source; `None` is off.
     SemiSync(Option<u32>),
-    /// k alone.
+    /// Changes only k.
     AckCount(u32),
     /// CHANGE REPLICATION SOURCE.
     Source(ServerId),
@@ -76,7 +76,7 @@ pub enum Statement {
     Acks(Switch),
     /// RESET REPLICA ALL.
     Reset,
-    /// The replication account of an instance: open, or locked and cut off.
+    /// Unlocks an instance's replication account, or locks and disconnects it.
     Account(ServerId, Switch),
     /// The redo log is flushed, as the server does by itself every second.
     FlushEngine,
@@ -115,6 +115,6 @@ pub enum StepResult {
     Done,
     /// An error, and nothing changed.
     Refused,
-    /// Not answered yet.
+    /// The statement has not returned yet.
     Pending,
 }

@@ -23,7 +23,7 @@ const APPLIER_WORKERS: usize = 4;
 /// The time after an incident at which the administrator resolves it.
 const REPAIR_MS: u64 = 12_000;
 
-/// What goes wrong with the source when the promotion is requested.
+/// The source's fault when the promotion is requested.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Incident {
     /// The source is a replica, and stops applying while its primary writes.
@@ -145,7 +145,8 @@ impl ExternalSource {
     /// Connects like the agent. Returns the server to replicate from, or the rolled-back GTIDs.
     fn connect(
         &mut self,
-        (id, uuid): (usize, Uuid),
+        id: usize,
+        uuid: Uuid,
         received: &GtidSet,
         now: u64,
     ) -> Result<usize, GtidSet> {
@@ -222,19 +223,19 @@ impl Simulation {
         if seed % 16 != 14 && seed % 32 != 7 {
             return;
         }
-        let mut dice = fastrand::Rng::with_seed(seed ^ 0x0050_0ce5);
-        let request = match dice.u32(0..5) {
+        let mut side_rng = fastrand::Rng::with_seed(seed ^ 0x0050_0ce5);
+        let request = match side_rng.u32(0..5) {
             0 => SourceRequest::Follow,
             1 => SourceRequest::ForcePromote,
             _ => SourceRequest::Promote,
         };
-        let at = dice.u64(30_000..75_000);
+        let at = side_rng.u64(30_000..75_000);
         let read_only_at = match request {
-            SourceRequest::Promote => at + dice.u64(0..5_000),
+            SourceRequest::Promote => at + side_rng.u64(0..5_000),
             SourceRequest::Follow | SourceRequest::ForcePromote => u64::MAX,
         };
         let incident = INCIDENTS
-            .get(dice.usize(0..8))
+            .get(side_rng.usize(0..8))
             .copied()
             .filter(|_| request == SourceRequest::Promote);
         self.source = Some(ExternalSource {
@@ -289,7 +290,7 @@ impl Simulation {
             return None;
         }
         let comparison = Some(source.comparison(id, &data.logged, now));
-        let (state, upstream) = match source.connect((id, data.uuid), &data.logged, now) {
+        let (state, upstream) = match source.connect(id, data.uuid, &data.logged, now) {
             Err(rolled_back) => (SourceState::Diverged(rolled_back), None),
             Ok(index) => {
                 let sender = &source.servers[index];

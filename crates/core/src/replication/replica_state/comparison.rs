@@ -1,4 +1,5 @@
-//! Decides when an instance's extra transactions can be judged (re-5).
+//! Decides when an instance's extra transactions can be judged. The primary's report must be newer
+//! than the replica's, or recently replicated transactions would look errant (re-5).
 
 use gtid::GtidSet;
 

@@ -108,7 +108,6 @@ pub enum ReplicaState {
     },
     /// Has errant transactions that may have been acknowledged (re-4).
     ErrantUnproven {
-        /// The GTIDs.
         errant: GtidSet,
         /// Why they cannot be proven to be unacknowledged.
         reason: RollbackBlocker,
@@ -251,7 +250,8 @@ fn classify_rollback(
     }
 }
 
-/// Compares a stopped server with the primary before it starts (re-2, re-3).
+/// Compares a stopped server with the primary before it starts. Crash recovery would commit its
+/// errant transactions, after which only a re-clone removes them (re-2, re-3).
 fn classify_stopped(
     observed: &Observed,
     ordinal: Ordinal,
@@ -340,7 +340,8 @@ fn classify_running(
     }
 }
 
-/// Compares a running server with the primary before it replicates (re-5).
+/// Compares a running server with the primary before it replicates. It may have changed since the
+/// comparison before its start (re-5).
 fn classify_detached(
     observed: &Observed,
     ordinal: Ordinal,

@@ -1,5 +1,7 @@
-//! Proves that errant transactions were never acknowledged (re-3). A missing report fails the
-//! proof.
+//! Proves that errant transactions were never acknowledged (re-3). In a strict epoch, every
+//! confirmed commit reached k members, so the successor started with all of them (`kept`). Anything
+//! else that the former primary wrote was never confirmed to a client. A missing report fails the
+//! proof, because that agent might know that the epoch was not strict.
 
 use gtid::{GtidSet, Uuid};
 

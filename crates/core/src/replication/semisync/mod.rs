@@ -46,9 +46,10 @@ pub fn min_ackers_to_raise_acks(observed: &Observed) -> usize {
     desired as usize
 }
 
-/// The number of members to fence so that no commit can be acknowledged: |K|−k+1, or 0 if |K| < k
-/// (fo-2). `None` if no number suffices: k is 0, or the record is reconstructed and unverified
-/// (R4).
+/// The number of members to fence: |K|−k+1 (fo-2). Fewer than k then remain, so the primary can
+/// confirm no more commits, and each confirmed commit is on at least one fenced member. With |K| <
+/// k, no commit can have been confirmed, so the number is 0. `None` if no number suffices: k is 0,
+/// or the record is reconstructed and may list the wrong members (R4).
 pub fn fencing_quorum(record: &Record) -> Option<usize> {
     if record.adopted.is_some() {
         return None;
@@ -81,8 +82,11 @@ pub(crate) fn electable_non_members(observed: &Observed) -> Vec<Member> {
 /// The instances that are not the recorded primary.
 pub(crate) fn replica_ordinals(observed: &Observed) -> impl Iterator<Item = Ordinal> {
     let primary = observed.record.primary_ordinal();
-    let all = observed.instances.keys().copied();
-    all.filter(move |ordinal| primary != Some(*ordinal))
+    observed
+        .instances
+        .keys()
+        .copied()
+        .filter(move |ordinal| primary != Some(*ordinal))
 }
 
 /// Checks that an instance has the watermark and no transactions of unknown origin (section 8).
@@ -129,11 +133,9 @@ pub(crate) fn verify_replica(
 /// A member whose receiver is confirmed stopped, with its GTIDs read afterward.
 #[derive(Debug, Clone, PartialEq)]
 pub struct FencedMember {
-    /// The member's identity.
     pub member: Member,
     /// The executed and retrieved GTIDs (R).
     pub received: GtidSet,
-    /// The executed GTIDs.
     pub executed: GtidSet,
     /// The MySQL version; `None` while mysqld is stopped.
     pub version: Option<(u16, u16, u16)>,
@@ -194,7 +196,8 @@ impl Fenced {
     }
 }
 
-/// Checks that a member is intact and fenced, and that its GTIDs were read after the fence.
+/// Checks that a member is intact and fenced, and that its GTIDs were read after the fence. An
+/// earlier read could miss a transaction that it acknowledged in between.
 pub fn fenced_member(
     observed: &Observed,
     member: &Member,
@@ -235,6 +238,7 @@ fn check_running_server_fenced(
         return Err(FencingGap::GtidsNotRead);
     }
     let replication = server.replication.as_ref();
+    // A connecting receiver does not count as stopped: it could reach the old primary at any time.
     if replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {
         return Err(FencingGap::ReceiverRunning);
     }
@@ -251,7 +255,7 @@ fn check_running_server_fenced(
 pub fn intact_member_agent<'a>(
     observed: &'a Observed,
     member: &Member,
-) -> Result<&'a crate::observed::Agent, FencingGap> {
+) -> Result<&'a Agent, FencingGap> {
     let agent = match observed
         .instances
         .get(&member.ordinal)
@@ -350,8 +354,9 @@ pub fn is_fully_replicated(observed: &Observed, primary: &Server) -> bool {
     holders >= observed.record.k as usize
 }
 
-/// Proof that the primary has locked out a member and read its own state afterward (R5, steps 1 and
-/// 2). It requires the agent's report; sending the command is not enough.
+/// Proof that the primary has locked out a member and read its own state afterward, so that this
+/// state includes every commit that the member acknowledged (R5, steps 1 and 2). It requires the
+/// agent's report; sending the command is not enough.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FencedAtSource {
     member: Member,

@@ -86,7 +86,6 @@ pub enum ApprovedAction {
     Promote {
         /// The epoch that the promotion ends.
         epoch: Epoch,
-        /// The instance to promote.
         instance: Ordinal,
         /// The instance's entire GTID set.
         gtids: GtidSet,
@@ -95,14 +94,12 @@ pub enum ApprovedAction {
     Discard {
         /// The instance that has them.
         instance: Ordinal,
-        /// The instance's server UUID.
         uuid: Uuid,
         /// The largest set that may be rolled back.
         gtids: GtidSet,
     },
     /// Replace an instance's volume.
     Rebuild {
-        /// The instance to rebuild.
         instance: Ordinal,
         /// The UID of its current PVC.
         pvc_uid: String,
@@ -160,7 +157,6 @@ impl AnnotationKind {
 pub struct RejectedAnnotation {
     /// The annotation key.
     pub kind: AnnotationKind,
-    /// The reason for the rejection.
     pub reason: String,
 }
 
@@ -180,8 +176,9 @@ fn handled_entry(approval: &Approval) -> String {
 /// Marks the approval as handled. The record keeps the latest of each kind.
 fn mark_handled(next: Record, approval: &Approval) -> Record {
     let prefix = format!("{} ", approval.kind.as_str());
-    let others = next.handled_consents.iter();
-    let handled_consents = others
+    let handled_consents = next
+        .handled_consents
+        .iter()
         .filter(|handled| !handled.starts_with(&prefix))
         .cloned()
         .chain([handled_entry(approval)])

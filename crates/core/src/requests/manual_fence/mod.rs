@@ -29,8 +29,11 @@ pub(crate) fn is_active(observed: &Observed, ordinal: Ordinal) -> bool {
 /// The instances shown as `Fenced` in `status.instances`, from where the next pass reads them.
 pub fn fenced_instances(observed: &Observed) -> BTreeSet<Ordinal> {
     let observed = &Classified::new(observed);
-    let fenced = observed.manual_fences.requested.iter().copied();
-    fenced
+    observed
+        .manual_fences
+        .requested
+        .iter()
+        .copied()
         .filter(|ordinal| matches!(observed.replica_state(*ordinal), ReplicaState::Fenced(_)))
         .collect()
 }
@@ -138,10 +141,14 @@ fn is_single_instance(observed: &Observed, ordinal: Ordinal) -> bool {
 
 /// Describes the first active or pending fence, which makes the cluster degraded.
 pub(crate) fn first_fence_reason(observed: &Observed) -> Option<Reason> {
-    let mut requested = observed.manual_fences.requested.iter().copied();
-    let ordinal = requested.find(|ordinal| {
-        observed.instances.contains_key(ordinal) && !is_single_instance(observed, *ordinal)
-    })?;
+    let ordinal = observed
+        .manual_fences
+        .requested
+        .iter()
+        .copied()
+        .find(|ordinal| {
+            observed.instances.contains_key(ordinal) && !is_single_instance(observed, *ordinal)
+        })?;
     Some(fence_reason(observed, ordinal))
 }
 
