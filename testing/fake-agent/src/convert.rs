@@ -170,7 +170,7 @@ fn binlog_summary(tail: &katazuke_core::observed::BinlogSummary) -> wire::Binlog
     wire::BinlogFileSummary {
         file: String::new(),
         gtids: tail.gtids.clone(),
-        request: tail.request.clone(),
+        order: tail.order.clone(),
         in_use: tail.in_use,
         stopped: tail.stopped,
         unparsable: false,

@@ -1,4 +1,5 @@
-//! Parses the cluster-level lines `spec:`, `request:`, `consent:`, `waits:`, `adoption:` and `left:`.
+//! Parses the cluster-level lines `spec:`, `request:`, `consent:`, `waits:`, `adoption:` and
+//! `left:`.
 
 use crate::tokens::{Result, Tokens};
 use crate::{parse_generation, parse_gtids, parse_ordinal, parse_uuid, pvc_uid};

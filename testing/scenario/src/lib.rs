@@ -1,6 +1,6 @@
 //! Parses the snapshots of scenario files and `katazuke explain`, in the format of
-//! [`katazuke_core::notation`]. Unknown keywords are errors, so that a typo cannot silently select a
-//! default.
+//! [`katazuke_core::notation`]. Unknown keywords are errors, so that a typo cannot silently select
+//! a default.
 
 mod cluster;
 mod disk;

@@ -19,7 +19,7 @@ use crate::world::{NetworkEndpoint, Simulation};
 #[derive(Debug, Clone)]
 pub(crate) struct ReplyTarget {
     pub(crate) operator: usize,
-    pub(crate) operator_run: u64,
+    pub(crate) run_id: u64,
     pub(crate) ordinal: Ordinal,
     pub(crate) command_name: &'static str,
     pub(crate) version: Version,
@@ -110,7 +110,7 @@ impl Simulation {
             }
             Outcome::Failed => {
                 if let Some(outside) = &mut self.external {
-                    outside.store_reply(pending.reply_to.operator_run, CommandReply::Failed);
+                    outside.store_reply(pending.reply_to.run_id, CommandReply::Failed);
                 }
             }
             Outcome::Later => {}
@@ -160,7 +160,7 @@ impl Simulation {
         let delay = self.network_delay();
         let ReplyTarget {
             operator,
-            operator_run,
+            run_id,
             ordinal,
             command_name,
             version,
@@ -169,7 +169,7 @@ impl Simulation {
             delay,
             Event::Refused {
                 operator,
-                operator_run,
+                run_id,
                 ordinal,
                 command_name,
                 version,
@@ -230,7 +230,7 @@ impl Simulation {
         let delay = self.network_delay();
         let ReplyTarget {
             operator,
-            operator_run,
+            run_id,
             ordinal,
             ..
         } = *reply_to;
@@ -238,7 +238,7 @@ impl Simulation {
             delay,
             Event::Reply {
                 operator,
-                operator_run,
+                run_id,
                 pod,
                 ordinal,
                 agent: Box::new(agent),

@@ -202,14 +202,14 @@ impl Simulation {
 
     /// Returns the incarnation that the agent reports, including the volume's loss counter.
     pub(crate) fn incarnation(&self, id: usize) -> String {
-        let operator_run = self
+        let run_id = self
             .process(id)
             .map(|process| process.incarnation.as_str())
             .unwrap_or_default();
         let volume = self.volume_of(id).filter(|_| self.owns_volume(id));
         match volume.map_or(0, |volume| volume.persisted.losses) {
-            0 => operator_run.to_owned(),
-            losses => format!("{operator_run}+{losses}"),
+            0 => run_id.to_owned(),
+            losses => format!("{run_id}+{losses}"),
         }
     }
 

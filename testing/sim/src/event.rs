@@ -21,7 +21,7 @@ pub(crate) enum Event {
     Cache(usize),
     Send {
         operator: usize,
-        operator_run: u64,
+        run_id: u64,
         action: Action,
         basis: ActionContext,
     },
@@ -33,14 +33,14 @@ pub(crate) enum Event {
     Command(PendingCommand),
     Reply {
         operator: usize,
-        operator_run: u64,
+        run_id: u64,
         pod: String,
         ordinal: Ordinal,
         agent: Box<Agent>,
     },
     Refused {
         operator: usize,
-        operator_run: u64,
+        run_id: u64,
         ordinal: Ordinal,
         command_name: &'static str,
         version: Version,
@@ -136,11 +136,11 @@ impl Simulation {
             Event::Cache(operator) => self.refresh_cache(operator),
             Event::Send {
                 operator,
-                operator_run,
+                run_id,
                 action,
                 basis,
             } => {
-                self.send_action(operator, operator_run, action, basis);
+                self.send_action(operator, run_id, action, basis);
             }
             Event::Act {
                 operator,
@@ -150,29 +150,22 @@ impl Simulation {
             Event::Command(pending) => self.handle_command(pending),
             Event::Reply {
                 operator,
-                operator_run,
+                run_id,
                 pod,
                 ordinal,
                 agent,
             } => {
-                self.receive_agent_state(operator, operator_run, &pod, ordinal, *agent);
+                self.receive_agent_state(operator, run_id, &pod, ordinal, *agent);
             }
             Event::Refused {
                 operator,
-                operator_run,
+                run_id,
                 ordinal,
                 command_name,
                 version,
                 why,
             } => {
-                self.receive_rejection(
-                    operator,
-                    operator_run,
-                    ordinal,
-                    command_name,
-                    version,
-                    &why,
-                );
+                self.receive_rejection(operator, run_id, ordinal, command_name, version, &why);
             }
             Event::StateReport(process) => self.tick_state_stream(process),
             Event::Poll {

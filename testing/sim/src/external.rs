@@ -251,7 +251,7 @@ impl SimulatedCluster {
         } = given;
         let reply_to = ReplyTarget {
             operator: 0,
-            operator_run: self.tickets,
+            run_id: self.tickets,
             ordinal,
             command_name: command.name(),
             version,

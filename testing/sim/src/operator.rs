@@ -44,7 +44,7 @@ pub(crate) struct CachedAgentState {
 #[derive(Debug, Clone)]
 pub(crate) struct Operator {
     /// Changes with every crash.
-    pub(crate) operator_run: u64,
+    pub(crate) run_id: u64,
     pub(crate) paused_until: u64,
     pub(crate) down_until: u64,
     /// The operator pauses for this long after its next plan.
@@ -73,7 +73,7 @@ pub(crate) struct LastPass {
 impl Operator {
     pub(crate) fn new() -> Operator {
         Operator {
-            operator_run: 1,
+            run_id: 1,
             paused_until: 0,
             down_until: 0,
             pauses_next: None,
@@ -90,7 +90,7 @@ impl Operator {
 
     pub(crate) fn crash(&mut self, until: u64) {
         *self = Operator {
-            operator_run: self.operator_run + 1,
+            run_id: self.run_id + 1,
             down_until: until,
             record: self.record.clone(),
             ..Operator::new()
@@ -139,15 +139,15 @@ impl Simulation {
     pub(crate) fn receive_agent_state(
         &mut self,
         operator: usize,
-        operator_run: u64,
+        run_id: u64,
         pod: &str,
         ordinal: Ordinal,
         agent: Agent,
     ) {
         let now = self.now;
-        if self.forward_reply(operator_run, &agent)
+        if self.forward_reply(run_id, &agent)
             || !self.is_operator_running(operator)
-            || self.operators[operator].operator_run != operator_run
+            || self.operators[operator].run_id != run_id
         {
             return;
         }
@@ -177,18 +177,16 @@ impl Simulation {
     pub(crate) fn receive_rejection(
         &mut self,
         operator: usize,
-        operator_run: u64,
+        run_id: u64,
         ordinal: Ordinal,
         command_name: &'static str,
         version: Version,
         why: &str,
     ) {
-        if self.forward_rejection(operator_run, why) {
+        if self.forward_rejection(run_id, why) {
             return;
         }
-        if self.is_operator_running(operator)
-            && self.operators[operator].operator_run == operator_run
-        {
+        if self.is_operator_running(operator) && self.operators[operator].run_id == run_id {
             let refusal = RejectedCommand::parse(command_name, version, why);
             self.operators[operator].refusals.insert(ordinal, refusal);
         }
@@ -238,7 +236,7 @@ impl Simulation {
         if let Some(time) = self.operators[operator].pauses_next.take() {
             self.operators[operator].paused_until = self.now + time;
         }
-        let operator_run = self.operators[operator].operator_run;
+        let run_id = self.operators[operator].run_id;
         for action in actions {
             let delay = self.random_between(0, 8);
             let basis = ActionContext {
@@ -264,7 +262,7 @@ impl Simulation {
                 delay,
                 Event::Send {
                     operator,
-                    operator_run,
+                    run_id,
                     action,
                     basis,
                 },
@@ -354,13 +352,13 @@ impl Simulation {
     pub(crate) fn send_action(
         &mut self,
         operator: usize,
-        operator_run: u64,
+        run_id: u64,
         action: Action,
         basis: ActionContext,
     ) {
         let now = self.now;
         let observer = &self.operators[operator];
-        if observer.operator_run != operator_run {
+        if observer.run_id != run_id {
             return;
         }
         if observer.paused_until > now {
@@ -370,7 +368,7 @@ impl Simulation {
                 wait,
                 Event::Send {
                     operator,
-                    operator_run,
+                    run_id,
                     action,
                     basis,
                 },
@@ -420,7 +418,7 @@ impl Simulation {
                 };
                 let reply_to = ReplyTarget {
                     operator,
-                    operator_run: self.operators[operator].operator_run,
+                    run_id: self.operators[operator].run_id,
                     ordinal: to,
                     command_name: command.name(),
                     version,

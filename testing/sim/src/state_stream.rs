@@ -85,7 +85,7 @@ impl Simulation {
             ) {
                 continue;
             }
-            let operator_run = self.operators[operator].operator_run;
+            let run_id = self.operators[operator].run_id;
             let delay = match self.rng.u32(0..12) {
                 0 => self.random_between(50, 700),
                 _ => self.random_between(1, 8),
@@ -101,7 +101,7 @@ impl Simulation {
                 delay,
                 Event::Reply {
                     operator,
-                    operator_run,
+                    run_id,
                     pod: pod.clone(),
                     ordinal,
                     agent,

@@ -15,12 +15,12 @@
 //!    later step assumes otherwise, so a false suspicion costs only downtime.
 //! 2. **Record the intent.** [`begin`] writes version 8 with a `Fencing` transition. An agent that
 //!    has seen version 8 rejects older commands, so a delayed one cannot undo the next step.
-//! 3. **Fence.** Both replicas stop their receivers, and only then report their GTIDs. One would not
-//!    be enough, because the other could keep acknowledging. With |K|−k+1 members fenced, fewer
-//!    than k remain, so shop-0 cannot confirm another commit. For the same reason, every commit that
-//!    it did confirm is on a fenced member. [`Fenced`] is the proof. A member that may have lost its
-//!    relay log, as in a node reboot, does not count. Without the quorum the cluster is `Blocked`,
-//!    and no timeout overrides that.
+//! 3. **Fence.** Both replicas stop their receivers, and only then report their GTIDs. One would
+//!    not be enough, because the other could keep acknowledging. With |K|−k+1 members fenced, fewer
+//!    than k remain, so shop-0 cannot confirm another commit. For the same reason, every commit
+//!    that it did confirm is on a fenced member. [`Fenced`] is the proof. A member that may have
+//!    lost its relay log, as in a node reboot, does not count. Without the quorum the cluster is
+//!    `Blocked`, and no timeout overrides that.
 //! 4. **Elect.** shop-1's set contains those of all fenced members, and thus every acknowledged
 //!    commit of this epoch. It also contains the watermark, which covers earlier epochs. [`elect`]
 //!    chooses shop-1, which first applies its relay log, because the promotion deletes it.
@@ -30,13 +30,13 @@
 //!    different primaries. shop-2 leaves the semi-sync set: it lacks 11, so it could not stand in
 //!    for shop-1 in another failover.
 //! 6. **Promote.** [`super::primary::promote`] makes shop-1 a semi-sync source and points shop-2 at
-//!    it. shop-2 catches up, is recorded as a member and only then starts to acknowledge. Writes are
-//!    enabled once it has everything, so that no client reads a row that only one server has.
+//!    it. shop-2 catches up, is recorded as a member and only then starts to acknowledge. Writes
+//!    are enabled once it has everything, so that no client reads a row that only one server has.
 //! 7. **Rejoin.** When shop-0 returns, a mysqld that is still running is killed, because a clean
 //!    shutdown would confirm 12 to its client. The agent reads the binlog before crash recovery can
-//!    commit anything. 12 is beyond what shop-1 started with, and every commit of epoch 2 waited for
-//!    an acknowledgement, so no client saw it succeed. [`super::join`] has it saved and truncated,
-//!    and shop-0 becomes a replica under a new server UUID.
+//!    commit anything. 12 is beyond what shop-1 started with, and every commit of epoch 2 waited
+//!    for an acknowledgement, so no client saw it succeed. [`super::join`] has it saved and
+//!    truncated, and shop-0 becomes a replica under a new server UUID.
 //!
 //! docs/clustering.md specifies these steps as fo-0 to fo-7, with their special cases.
 

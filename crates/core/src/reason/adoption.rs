@@ -30,7 +30,7 @@ pub enum AdoptionBlocker {
         version: Version,
         required: u32,
     },
-    /// The newest version has a transition with this ID, and the inner blocker applies because of it.
+    /// The inner blocker applies because this transition was in progress in the newest version.
     Transition(String, Version, Box<Self>),
     ProgressUnknown,
     ReplicaAhead {
