@@ -30,6 +30,7 @@ pub enum AdoptionBlocker {
         version: Version,
         required: u32,
     },
+    /// The inner blocker applies because this transition was in progress in the newest version.
     Transition(String, Version, Box<Self>),
     ProgressUnknown,
     ReplicaAhead {
