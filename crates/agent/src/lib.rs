@@ -1,44 +1,35 @@
 //! The agent runs as PID 1 of the mysqld container. It supervises mysqld, executes the operator's
 //! commands and reports the instance's state. It has no access to the Kubernetes API. It must stay
 //! small and must not panic, because mysqld exits with it.
+//!
+//! A module imports only those before it: `util`, `options`, `tls`, `volume`, `sql`, `error`,
+//! `mysqld`, `state`, `operations`, `sql_objects`, `jobs`, `commands`, `api`, `cli`, `run`.
 
-mod agent;
 mod api;
-mod autonomous;
-#[cfg(test)]
-mod baseline;
 mod cli;
 mod commands;
-mod faults;
-mod hosts;
-mod maintenance;
-mod memory_tables;
-mod metrics;
+mod error;
+mod jobs;
 mod mysqld;
+mod operations;
 mod options;
 mod run;
-mod schedule;
-mod semisync;
 mod sql;
 mod sql_objects;
-mod standby;
-mod terminate;
-mod upgrade_check;
+mod state;
+mod tls;
+mod util;
 mod volume;
 
-use std::{
-    path::Path,
-    process::ExitCode,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::{path::Path, process::ExitCode};
 
 pub use cli::archives::{ArchiveCommand, run_archive_command};
 pub use cli::check_image::{CheckImageOptions, check_image};
 pub use cli::compare::{CompareCommand, run_compare_command};
 pub use cli::mysql_client::{MysqlClientCommand, run_mysql_client};
+pub use cli::preflight::{PreflightOptions, run_preflight};
 pub use mysqld::settings::forced_arguments;
 pub use options::Options;
-pub use standby::preflight::command::{PreflightOptions, run_preflight};
 
 /// Runs the agent until SIGTERM.
 pub fn main(options: Options) -> ExitCode {
@@ -91,9 +82,4 @@ pub fn scan_data_directory(datadir: &Path, agent_dir: &Path) -> wire::VolumeStat
         &gtid::GtidSet::default(),
     )
     .volume
-}
-
-/// Ignores poisoning, because no holder can panic partway through an update.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

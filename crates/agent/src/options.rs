@@ -7,8 +7,6 @@ use clap::Args;
 use mysql_async::{ClientIdentity, SslOpts};
 use wire::layout;
 
-use crate::sql::accounts::replication_user_name;
-
 /// mysqld's socket, in the run directory.
 pub(crate) const SOCKET_FILE: &str = "mysqld.sock";
 /// Holds the administrator password generated at the last start of mysqld.
@@ -94,11 +92,6 @@ impl Options {
             .with_client_identity(Some(identity))
             .with_root_certs(vec![path(layout::TLS_CA)])
             .with_disable_built_in_roots(true)
-    }
-
-    /// The account that this server replicates with.
-    pub(crate) fn replication_user(&self) -> String {
-        replication_user_name(&wire::peer_name(&self.instance, self.generation))
     }
 
     pub(crate) fn socket(&self) -> PathBuf {

@@ -2,10 +2,10 @@
 //! upgrade checks, addresses, databases, accounts and the watch stream for the operator, status for
 //! peers, and faults for the game day controller. All other clients are rejected.
 
-pub(crate) mod certificate;
-pub(crate) mod presence;
+pub(crate) mod faults;
+mod metrics;
 pub(crate) mod probes;
-pub(crate) mod tls;
+mod upgrade_check;
 mod watch;
 
 use std::{
@@ -40,14 +40,14 @@ use wire::{
     RejectionReason, layout,
 };
 
-use crate::agent::Agent;
-use crate::api::certificate::{CertificateIdentity, may_inject_faults};
-use crate::api::tls::{ReloadingTlsConfig, TlsError};
-use crate::autonomous::local_peer_status;
+use crate::commands::autonomous::local_peer_status;
 use crate::commands::dispatch;
-use crate::faults;
 use crate::mysqld::config_validation::validate_config;
-use crate::{sql_objects, upgrade_check};
+use crate::operations::require_running;
+use crate::sql_objects;
+use crate::state::Agent;
+use crate::tls::certificate::{CertificateIdentity, may_inject_faults};
+use crate::tls::config::{ReloadingTlsConfig, TlsError};
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -204,11 +204,16 @@ async fn handle_peer_status(State(agent): State<Arc<Agent>>, body: Bytes) -> Res
 async fn handle_config_validation(State(agent): State<Arc<Agent>>, body: Bytes) -> Response {
     let refused =
         |error: &dyn std::fmt::Display| (StatusCode::CONFLICT, error.to_string()).into_response();
-    match serde_json::from_slice::<ConfigValidationRequest>(&body) {
-        Ok(request) => match validate_config(&agent, &request.my_cnf).await {
-            Ok(result) => Json(result).into_response(),
-            Err(error) => refused(&error),
-        },
+    let request = match serde_json::from_slice::<ConfigValidationRequest>(&body) {
+        Ok(request) => request,
+        Err(error) => return refused(&error),
+    };
+    let login = match require_running(&agent.mysqld_slot) {
+        Ok(running) => running.login.clone(),
+        Err(error) => return refused(&error),
+    };
+    match validate_config(&agent.options, &agent.children, login, &request.my_cnf).await {
+        Ok(result) => Json(result).into_response(),
         Err(error) => refused(&error),
     }
 }
@@ -222,7 +227,7 @@ async fn handle_hosts(
 }
 
 async fn handle_expedite(State(agent): State<Arc<Agent>>) -> Json<()> {
-    agent.expedite();
+    agent.mysqld_slot.expedite();
     Json(())
 }
 
@@ -240,7 +245,7 @@ async fn handle_command(State(agent): State<Arc<Agent>>, body: Bytes) -> Json<Co
                     outcome: CommandOutcome::Failed {
                         message: error.to_string(),
                     },
-                    state: agent.state(),
+                    state: agent.published.get(),
                 }),
             }
         }
@@ -249,7 +254,7 @@ async fn handle_command(State(agent): State<Arc<Agent>>, body: Bytes) -> Json<Co
                 refusal: RejectionReason::Unknown,
                 message: error.to_string(),
             },
-            state: agent.state(),
+            state: agent.published.get(),
         }),
     }
 }

@@ -22,10 +22,8 @@ use tokio::{
 };
 use wire::{AgentState, MysqldState};
 
-use crate::{
-    agent::Agent,
-    metrics::{self, StatsSampler},
-};
+use crate::api::metrics::{self, StatsSampler};
+use crate::state::Agent;
 
 /// The port is unauthenticated, so the number and duration of connections are limited.
 const CONNECTIONS_MAX: usize = 64;
@@ -88,7 +86,7 @@ pub(crate) fn is_serving(state: &AgentState) -> bool {
 }
 
 async fn handle_readiness(State(state): State<Arc<ProbeState>>) -> (StatusCode, &'static str) {
-    if is_serving(&state.agent.state()) {
+    if is_serving(&state.agent.published.get()) {
         (StatusCode::OK, "serving\n")
     } else {
         (StatusCode::SERVICE_UNAVAILABLE, "not serving\n")

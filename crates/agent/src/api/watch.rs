@@ -18,8 +18,9 @@ use tokio::{
 };
 use wire::{AgentState, HostAddresses, MysqldState, WatchFrame};
 
-use crate::agent::{Agent, state_change::StateChange};
-use crate::schedule::{TICK, next_tick};
+use crate::state::Agent;
+use crate::state::state_change::StateChange;
+use crate::util::schedule::{TICK, next_tick};
 
 /// How long after the tick a heartbeat waits for that tick's poll.
 const HEARTBEAT_DELAY_MAX: Duration = Duration::from_millis(8);
@@ -58,7 +59,7 @@ impl Drop for WatchStream {
 }
 
 pub(super) async fn handle_watch(State(agent): State<Arc<Agent>>, uri: Uri) -> Response {
-    let flushes = agent.subscribe_to_flushes();
+    let flushes = agent.published.subscribe_to_flushes();
     agent.operator_presence.stream_opened();
     let watch = WatchStream {
         agent,
@@ -99,7 +100,7 @@ impl WatchStream {
         let frame = loop {
             let frame = self.next_frame().await?;
             let can_wait = self.last_frame_at.elapsed() + TICK <= self.idle_interval;
-            if !can_wait || has_news(&frame) || self.agent.is_active() {
+            if !can_wait || has_news(&frame) || self.agent.published.is_active() {
                 break frame;
             }
         };
@@ -124,7 +125,7 @@ impl WatchStream {
             }
             let flushes = *self.flushes.borrow_and_update();
             if std::mem::replace(&mut self.flushes_seen, flushes) != flushes
-                && !self.agent.read_state(|state| self.is_sent(state))
+                && !self.agent.published.read(|state| self.is_sent(state))
             {
                 break true;
             }
@@ -134,8 +135,8 @@ impl WatchStream {
         };
         let now = Instant::now();
         self.next_heartbeat = next_tick(now) + HEARTBEAT_DELAY_MAX;
-        let mut frame = self.agent.heartbeat();
-        frame.state = self.agent.read_state(|state| {
+        let mut frame = self.agent.mysqld_slot.heartbeat();
+        frame.state = self.agent.published.read(|state| {
             let is_due = |sent: &SentState| {
                 now.duration_since(sent.at) + sent.unanswered >= age_limit(&sent.state, state)
             };
@@ -168,7 +169,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::agent::state_change::tests::replica_with;
+    use crate::state::state_change::tests::replica_with;
 
     #[test]
     fn heartbeats_stay_within_the_limit_of_the_protocol() {

@@ -151,7 +151,7 @@ fn delete_archive(
     name: &str,
     gtids: &GtidSet,
 ) -> Result<(), CliError> {
-    match removal::remove_archive(agent_dir, archive_dir, (name, gtids), None) {
+    match removal::remove_archive(agent_dir, archive_dir, name, gtids, None) {
         Ok(Some(_dropped)) => Ok(()),
         Ok(None) => Err(CliError(
             archive_exit::NOT_FOUND,

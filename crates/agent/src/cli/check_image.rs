@@ -8,11 +8,13 @@ use std::{
 };
 
 use clap::Args;
+use server::option_file::OptionFile;
 use wire::ImageCheckResult;
 
-use crate::mysqld::{
-    child::ProcessManager, config_validation::run_validation, my_cnf, option_file::OptionFile,
-};
+use crate::mysqld::child::ProcessManager;
+use crate::mysqld::config_validation::run_validation;
+use crate::mysqld::my_cnf;
+use crate::mysqld::settings::parse_version;
 use crate::options::Options;
 
 /// The agent's plugins, and those that an administrator may have installed with SQL.
@@ -77,12 +79,6 @@ fn check(options: &Options) -> io::Result<ImageCheckResult> {
             .map_err(io::Error::other)
     })?;
     Ok(ImageCheckResult { version, error })
-}
-
-/// Parses `mysqld  Ver 9.7.4-2 for Linux`.
-pub(crate) fn parse_version(output: &str) -> Option<String> {
-    let (_, rest) = output.split_once(" Ver ")?;
-    rest.split([' ', '-']).next().map(str::to_owned)
 }
 
 /// Must run before the reaper starts.

@@ -9,10 +9,12 @@ use std::{
 };
 
 use clap::Args;
-use wire::layout;
-use wire::source::{COMPARE_EXIT_DIFFERENT, Comparison};
+use wire::{
+    layout,
+    source::{COMPARE_EXIT_DIFFERENT, Comparison},
+};
 
-use crate::standby::comparison::SOCKET_FILE;
+use crate::jobs::standby::comparison::SOCKET_FILE;
 
 /// Arguments of `agent compare`.
 #[derive(Debug, Args)]

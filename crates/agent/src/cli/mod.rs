@@ -4,3 +4,4 @@ pub(crate) mod archives;
 pub(crate) mod check_image;
 pub(crate) mod compare;
 pub(crate) mod mysql_client;
+pub(crate) mod preflight;

@@ -18,7 +18,7 @@ use clap::Args;
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use wire::layout;
 
-use crate::commands::app_account::Credentials;
+use crate::mysqld::credentials::Credentials;
 use crate::options::{ADMIN_PASSWORD_FILE, SOCKET_FILE};
 use crate::sql::accounts::ADMIN_USER;
 

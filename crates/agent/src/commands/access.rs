@@ -6,17 +6,17 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use wire::{AgentState, CommandOutcome, RecordRevision, RejectionReason, ServerState};
 
-use super::{
-    CommandError, CommandSession, commit_empty,
-    promote::{reset_replication, set_semi_sync},
-};
-use crate::lock;
-use crate::maintenance::events;
-use crate::semisync::external_replicas;
-use crate::semisync::strictness::WritablePrimary;
+use super::commit_empty;
+use super::promote::{reset_replication, set_semi_sync};
+use crate::error::CommandError;
+use crate::jobs::maintenance::events;
+use crate::jobs::semisync::external_replicas;
+use crate::jobs::standby;
+use crate::operations::CommandSession;
 use crate::sql::accounts::{from_client_sessions, kill_clients};
 use crate::sql::session::column_text;
-use crate::standby;
+use crate::state::strictness::WritablePrimary;
+use crate::util::lock;
 
 const LOCK_WAIT_TIMEOUT: u16 = 1205;
 /// Extra time allowed beyond a server-side timeout.
@@ -44,7 +44,7 @@ pub(crate) async fn enable_writes(
     stamp: RecordRevision,
     k: u32,
 ) -> Result<CommandOutcome, CommandError> {
-    let state = context.agent.state();
+    let state = context.agent.published.get();
     require_not_fenced(&state, stamp)?;
     if state.terminating {
         return Err(CommandError::wrong_state("the Pod is being deleted"));
@@ -67,9 +67,12 @@ pub(crate) async fn enable_writes(
         k,
     };
     if k == 0 {
-        context.agent.try_record_ack_violation(serving)?;
+        context
+            .agent
+            .record_store
+            .try_record_ack_violation(serving)?;
     }
-    let is_standby = standby::is_recorded(context.agent);
+    let is_standby = context.agent.published.is_standby();
     if is_standby {
         standby::enter(context).await?;
     } else {
@@ -90,8 +93,11 @@ pub(crate) async fn enable_writes(
         .await?;
     if k > 0 {
         // Account statements are now allowed, while client writes are still blocked.
-        external_replicas::block_before_enabling_writes(context.agent, &mut context.session)
-            .await?;
+        external_replicas::block_before_enabling_writes(
+            &context.agent.options,
+            &mut context.session,
+        )
+        .await?;
     }
     if is_standby {
         standby::reject_writes(&mut context.session).await?;
@@ -117,7 +123,10 @@ pub(crate) async fn change_required_acks(
         if k == 0 {
             // Record this first: disabling semi-sync confirms waiting and later commits without a
             // replica copy (fact 6).
-            context.agent.try_record_ack_violation(serving)?;
+            context
+                .agent
+                .record_store
+                .try_record_ack_violation(serving)?;
         }
         // Lower the expected count first, so that the poll does not treat the change as a
         // violation.
@@ -304,7 +313,7 @@ pub(crate) async fn disable_client_access(
         .session
         .execute("SET GLOBAL offline_mode=ON")
         .await?;
-    let topology = context.agent.state().last_topology;
+    let topology = context.agent.published.get().last_topology;
     if topology.is_some_and(|stored| stored.topology.transition.is_some()) {
         return Ok(CommandOutcome::Done);
     }

@@ -7,11 +7,13 @@ use gtid::GtidSet;
 use tokio::time::{Instant, sleep};
 use wire::{CommandOutcome, JobKind, ReceiverState, ServerState};
 
-use super::{CommandError, CommandSession, replicate::start_thread, require_running};
-use crate::{
-    agent::Agent,
-    sql::{accounts::kill_clients, session::column_text},
-};
+use super::replicate::start_thread;
+use crate::error::CommandError;
+use crate::operations::{CommandSession, require_running};
+use crate::sql::accounts::kill_clients;
+use crate::sql::session::column_text;
+use crate::state::Agent;
+use crate::util::lock;
 
 /// How long to wait before replying and continuing in the background.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(300);
@@ -35,7 +37,7 @@ enum ApplierProgress {
 
 /// Returns `Done` if the backlog is applied quickly, otherwise `Started`.
 pub(crate) async fn catch_up(agent: &Arc<Agent>) -> Result<CommandOutcome, CommandError> {
-    let running = require_running(agent)?;
+    let running = require_running(&agent.mysqld_slot)?;
     let mut context = CommandSession::acquire(agent, &running).await?;
     let deadline = Instant::now() + REPLY_TIMEOUT;
     let receiver = loop {
@@ -48,21 +50,23 @@ pub(crate) async fn catch_up(agent: &Arc<Agent>) -> Result<CommandOutcome, Comma
         }
     };
     drop(context);
-    agent.begin_job(JobKind::CatchUp, "applying relay logs");
+    agent
+        .job_slot
+        .begin(JobKind::CatchUp, "applying relay logs");
     let agent = Arc::clone(agent);
     tokio::spawn(async move {
         let failure = wait_until_applied(&agent, receiver)
             .await
             .err()
             .map(|error| error.to_string());
-        agent.end_job(failure);
+        agent.job_slot.end(failure);
     });
     Ok(CommandOutcome::Started)
 }
 
 async fn poll_applier(context: &mut CommandSession<'_>) -> Result<ApplierProgress, CommandError> {
     let mut server = context.observe().await?;
-    crate::lock(&context.running.state)
+    lock(&context.running.state)
         .applier_recovery
         .hide_transient_stop(&mut server);
     let ServerState {
@@ -119,7 +123,7 @@ async fn wait_until_applied(
     let mut before = GtidSet::default();
     let mut last_progress = Instant::now();
     loop {
-        let running = require_running(agent)?;
+        let running = require_running(&agent.mysqld_slot)?;
         let mut context = CommandSession::acquire(agent, &running).await?;
         let missing = match poll_applier(&mut context).await? {
             ApplierProgress::Applied => return Ok(()),
@@ -132,7 +136,9 @@ async fn wait_until_applied(
             ApplierProgress::Behind { missing, .. } => missing,
         };
         if Instant::now() >= next_report {
-            agent.set_job_stage(&describe_progress(&mut context, &missing).await, None);
+            agent
+                .job_slot
+                .set_stage(&describe_progress(&mut context, &missing).await, None);
             next_report = Instant::now() + REPORT_INTERVAL;
         }
         if missing != before {

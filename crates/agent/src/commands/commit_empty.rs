@@ -1,15 +1,21 @@
 //! `CommitEmpty`: commits empty transactions on the primary under the GTIDs of a replica's no-op
 //! transactions, which are then no longer errant.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::{
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 use gtid::{Gtid, GtidSet};
 use tokio::{sync::Mutex, time::timeout};
 use wire::{CommandOutcome, EMPTY_TRANSACTIONS_MAX, RejectionReason};
 
-use super::{CommandError, CommandSession, require_running};
-use crate::{agent::RunningMysqld, lock, sql::session::Session};
+use crate::error::CommandError;
+use crate::operations::{CommandSession, require_running};
+use crate::sql::empty_transaction;
+use crate::sql::session::Session;
+use crate::state::running::RunningMysqld;
+use crate::util::lock;
 
 /// How long to wait before replying and continuing in the background.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(300);
@@ -54,7 +60,7 @@ pub(crate) async fn commit_on_primary(
         return Ok(CommandOutcome::Started);
     };
     CANCELLED.store(false, Ordering::SeqCst);
-    let running = require_running(context.agent)?;
+    let running = require_running(&context.agent.mysqld_slot)?;
     let (sender, receiver) = tokio::sync::oneshot::channel();
     tokio::spawn(async move {
         let result = commit_all(&running, &missing).await;
@@ -95,17 +101,6 @@ fn require_writable(running: &RunningMysqld) -> Result<(), CommandError> {
             "the instance is not a writable primary",
         ))
     }
-}
-
-/// The statements of an empty transaction. mysqld ignores it if the GTID is already executed.
-pub(crate) fn empty_transaction(gtid: &Gtid) -> [String; 4] {
-    [
-        &format!("SET SESSION gtid_next='{gtid}'"),
-        "BEGIN",
-        "COMMIT",
-        "SET SESSION gtid_next='AUTOMATIC'",
-    ]
-    .map(str::to_owned)
 }
 
 #[cfg(test)]

@@ -6,11 +6,9 @@ use std::{sync::Arc, time::Duration};
 use gtid::GtidSet;
 use wire::CommandOutcome;
 
-use super::CommandError;
-use crate::{
-    agent::Agent,
-    volume::archive::removal::{ArchiveRemovalError, remove_archive},
-};
+use crate::error::CommandError;
+use crate::state::Agent;
+use crate::volume::archive::removal::{ArchiveRemovalError, remove_archive};
 
 /// Also succeeds if the archive does not exist.
 pub(crate) async fn delete_expired(
@@ -28,11 +26,12 @@ pub(crate) async fn delete_expired(
         let removed = remove_archive(
             &options.agent_dir,
             &options.archive_dir(),
-            (&name, &gtids),
+            &name,
+            &gtids,
             Some(older_than),
         );
-        worker.refresh_archives();
-        worker.refresh_disk();
+        worker.volume_status.refresh_archives();
+        worker.volume_status.refresh_disk();
         removed
     })
     .await

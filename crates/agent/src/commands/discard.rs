@@ -13,19 +13,18 @@ use wire::{
     RollbackMethod, VolumeState,
 };
 
-use super::fence::stop_receiver;
-use super::initialize::ensure_preinitialized_dir;
-use super::promote::stop_applier;
-use super::{CommandError, CommandSession, is_job_running, renew_incarnation, require_stopped};
-use crate::{
-    agent::Agent,
-    volume::{
-        archive::{LogSelection, RollbackMetadata, archive_logs},
-        durable,
-        live_binlog::LiveBinlog,
-        record,
-    },
-};
+use super::{is_job_running, require_stopped};
+use crate::error::CommandError;
+use crate::operations::datadir::ensure_preinitialized_dir;
+use crate::operations::replication::{stop_applier, stop_receiver};
+use crate::operations::{CommandSession, renew_incarnation};
+use crate::options::Options;
+use crate::state::Agent;
+use crate::state::record_store::RecordStore;
+use crate::util::lock;
+use crate::volume::archive::{LogSelection, RollbackMetadata, archive_logs};
+use crate::volume::live_binlog::LiveBinlog;
+use crate::volume::{durable, record};
 
 /// Temporary name of a data directory that is being deleted.
 const DISCARDED_DIR: &str = "discarded";
@@ -36,11 +35,11 @@ pub(crate) async fn discard_data(
     epoch: u64,
     kept: &GtidSet,
 ) -> Result<CommandOutcome, CommandError> {
-    require_stopped(agent)?;
-    if is_job_running(agent, JobKind::Discard)? {
+    require_stopped(&agent.published, &agent.mysqld_slot)?;
+    if is_job_running(&agent.published, JobKind::Discard)? {
         return Ok(CommandOutcome::Started);
     }
-    let on_disk = match agent.state().volume {
+    let on_disk = match agent.published.get().volume {
         VolumeState::Data { on_disk } => on_disk,
         VolumeState::Empty | VolumeState::Partial { .. } => return Ok(CommandOutcome::Done),
         VolumeState::Unreadable { message } => return Err(CommandError::wrong_state(message)),
@@ -49,8 +48,14 @@ pub(crate) async fn discard_data(
     let worker = Arc::clone(agent);
     let kept = kept.clone();
     let done = tokio::task::spawn_blocking(move || {
-        let done = archive_and_delete_data(&worker, &on_disk, epoch, &kept);
-        worker.refresh_volume(&LiveBinlog::default());
+        let done = archive_and_delete_data(
+            &worker.options,
+            &worker.record_store,
+            &on_disk,
+            epoch,
+            &kept,
+        );
+        worker.volume_status.refresh(&LiveBinlog::default());
         done
     });
     match done.await {
@@ -62,14 +67,15 @@ pub(crate) async fn discard_data(
 }
 
 fn archive_and_delete_data(
-    agent: &Agent,
+    options: &Options,
+    record_store: &RecordStore,
     on_disk: &DataDirState,
     epoch: u64,
     kept: &GtidSet,
 ) -> Result<(), CommandError> {
     let io = |operation| move |source| CommandError::Io { operation, source };
-    let datadir = &agent.options.datadir;
-    let agent_dir = &agent.options.agent_dir;
+    let datadir = &options.datadir;
+    let agent_dir = &options.agent_dir;
     // Resume a rollback with its original parameters. A binlog truncation becomes a discard.
     let undo = match (&on_disk.rollback, on_disk.uuid) {
         (Some(undo), _) => RollbackMarker {
@@ -102,25 +108,26 @@ fn archive_and_delete_data(
         };
         archive_logs(
             datadir,
-            &agent.options.archive_dir(),
+            &options.archive_dir(),
             on_disk,
-            (metadata, &errant),
+            metadata,
+            &errant,
             LogSelection::All,
         )?;
     }
-    renew_incarnation(agent)?;
+    renew_incarnation(record_store)?;
     durable::remove_file(&datadir.join("auto.cnf")).map_err(io("remove auto.cnf"))?;
     let discarded = agent_dir.join(DISCARDED_DIR);
     durable::remove_directory(&discarded).map_err(io("remove previously discarded data"))?;
     durable::rename(datadir, &discarded).map_err(io("rename the data directory for deletion"))?;
-    agent.update_record(|record| record.unlogged = GtidSet::default())?;
+    record_store.update(|record| record.unlogged = GtidSet::default())?;
     record::remove_rollback_marker(agent_dir)?;
     durable::remove_directory(&discarded).map_err(io("remove the discarded data"))
 }
 
 /// Pre-initializes a data directory in the background if the volume is empty.
 pub(crate) fn spawn_preinitialization(agent: &Arc<Agent>) {
-    if agent.state().volume != VolumeState::Empty {
+    if agent.published.get().volume != VolumeState::Empty {
         return;
     }
     let agent = Arc::clone(agent);
@@ -169,29 +176,28 @@ pub(crate) async fn discard_relay_logs(
         .map(|replication| replication.retrieved)
         .unwrap_or_default()
         .subtract(kept);
-    if let (true, Some(source)) = (damaged, replication.source) {
+    if damaged && let Some(source) = replication.source {
         // The source wrote these after the command was issued and still has them.
         errant = errant.subtract(&errant.only(source));
     }
     if !errant.is_empty() {
-        archive_relay_logs(context, (server.uuid, kept), &errant)?;
+        archive_relay_logs(context, server.uuid, kept, &errant)?;
     }
-    renew_incarnation(context.agent)?;
+    renew_incarnation(&context.agent.record_store)?;
     context.session.execute("RESET REPLICA ALL").await?;
-    let poll_start = context.agent.begin_observation(context.running);
-    crate::lock(&context.running.state)
-        .relay
-        .reset(poll_start.number);
+    let poll_start = context.agent.mysqld_slot.begin_observation(context.running);
+    lock(&context.running.state).relay.reset(poll_start.number);
     context.observe().await?;
     Ok(CommandOutcome::Done)
 }
 
 fn archive_relay_logs(
     context: &CommandSession<'_>,
-    (uuid, kept): (Uuid, &GtidSet),
+    uuid: Uuid,
+    kept: &GtidSet,
     errant: &GtidSet,
 ) -> Result<(), CommandError> {
-    let seen = context.agent.state().highest_revision;
+    let seen = context.agent.published.get().highest_revision;
     let on_disk = DataDirState {
         no_op_gtids: GtidSet::default(),
         uuid: Some(uuid),
@@ -211,9 +217,10 @@ fn archive_relay_logs(
         &options.datadir,
         &options.archive_dir(),
         &on_disk,
-        (metadata, errant),
+        metadata,
+        errant,
         LogSelection::Relay,
     )?;
-    context.agent.refresh_archives();
+    context.agent.volume_status.refresh_archives();
     Ok(())
 }

@@ -6,17 +6,20 @@ use std::{sync::Arc, time::Duration};
 use gtid::Uuid;
 use tokio::time::timeout;
 use wire::{
-    Command, CommandOutcome, CommandRequest, CommandResponse, MysqldState, RejectionReason,
-    VolumeState,
+    Command, CommandOutcome, CommandRequest, CommandResponse, MysqldState, RecordRevision,
+    RejectionReason, VolumeState,
 };
 
-use crate::agent::Agent;
 use crate::commands::{
-    CommandError, CommandSession, access, app_account, catch_up, clone, commit_empty,
-    delete_archive, discard, durability, fence, initialize, peer_accounts, promote, replicate,
-    require_running, require_stopped, shutdown, truncate_binlog, variables,
+    access, app_account, catch_up, clone, commit_empty, delete_archive, discard, durability, fence,
+    initialize, promote, replicate, require_stopped, shutdown, truncate_binlog, variables,
 };
-use crate::mysqld::supervisor;
+use crate::error::CommandError;
+use crate::jobs::supervisor;
+use crate::operations::{CommandSession, peer_accounts, require_running};
+use crate::state::Agent;
+use crate::state::mysqld_slot::MysqldSlot;
+use crate::state::published::PublishedState;
 use crate::volume::durable;
 use crate::volume::live_binlog::LiveBinlog;
 use crate::volume::record::PersistedTopology;
@@ -30,25 +33,25 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 /// Executes a command and returns its outcome with the resulting state.
 pub(crate) async fn handle_request(agent: &Arc<Agent>, request: CommandRequest) -> CommandResponse {
     let stamp = request.revision;
-    agent.stop_expediting();
-    agent.activate();
+    agent.published.stop_expediting();
+    agent.published.activate();
     let outcome = match validate_and_execute(agent, &request).await {
         Ok(outcome) => outcome,
         Err(error) => CommandOutcome::from(error),
     };
     log_outcome(&request, &outcome);
     if matches!(outcome, CommandOutcome::Done | CommandOutcome::Started) {
-        agent.record_executed_command(stamp);
-        agent.publish_resume_blocker(None);
+        agent.mysqld_slot.record_executed_command(stamp);
+        agent.published.publish_resume_blocker(None);
         refresh_server_state(agent).await;
     }
-    agent.activate();
-    if let Some(running) = agent.running() {
+    agent.published.activate();
+    if let Some(running) = agent.mysqld_slot.running() {
         running.poll_trigger.notify_one();
     }
     CommandResponse {
         outcome,
-        state: agent.state(),
+        state: agent.published.get(),
     }
 }
 
@@ -70,7 +73,7 @@ fn log_outcome(request: &CommandRequest, outcome: &CommandOutcome) {
 
 /// Queries mysqld so that the reply reflects the command's effect.
 async fn refresh_server_state(agent: &Arc<Agent>) {
-    let Some(running) = agent.running() else {
+    let Some(running) = agent.mysqld_slot.running() else {
         return;
     };
     let result = timeout(REFRESH_TIMEOUT, async {
@@ -93,11 +96,11 @@ async fn validate_and_execute(
     match &request.command {
         Command::FenceSelf => {
             validate_and_persist(agent, request)?;
-            fence::fence_self(agent, request.revision).await
+            fence::fence_self(&agent.record_store, &agent.mysqld_slot, request.revision).await
         }
         Command::Kill => {
             validate_and_persist(agent, request)?;
-            Ok(shutdown::kill(agent).await)
+            Ok(shutdown::kill(&agent.mysqld_slot).await)
         }
         Command::Fence => {
             // Fencing has its own timeout and kills a hung mysqld.
@@ -148,7 +151,7 @@ fn validate_and_persist(agent: &Agent, request: &CommandRequest) -> Result<(), C
         );
         return Err(CommandError::refused(RejectionReason::NotMe, message));
     }
-    let checked = agent.update_record(|record| {
+    let checked = agent.record_store.update(|record| {
         if request.revision.version < record.seen.version {
             let message = format!(
                 "the command was superseded by HA record version {}",
@@ -156,7 +159,7 @@ fn validate_and_persist(agent: &Agent, request: &CommandRequest) -> Result<(), C
             );
             return Err(CommandError::refused(RejectionReason::Stale, message));
         }
-        check_server_uuid(agent, request.uuid)?;
+        check_server_uuid(&agent.published, request.uuid)?;
         if request.revision.version > record.seen.version {
             record.seen = request.revision;
             record.last_topology = None;
@@ -176,8 +179,8 @@ fn validate_and_persist(agent: &Agent, request: &CommandRequest) -> Result<(), C
     checked.unwrap_or_else(|| Err(CommandError::volume_unavailable()))
 }
 
-fn check_server_uuid(agent: &Agent, uuid: Option<Uuid>) -> Result<(), CommandError> {
-    let state = agent.state();
+fn check_server_uuid(published: &PublishedState, uuid: Option<Uuid>) -> Result<(), CommandError> {
+    let state = published.get();
     let own_uuid = match (state.mysqld, state.volume) {
         (MysqldState::Running { server }, _) => Some(server.uuid),
         (MysqldState::Gated { .. } | MysqldState::Starting, VolumeState::Data { on_disk }) => {
@@ -243,16 +246,18 @@ async fn execute_command(
     match &request.command {
         Command::Initialise => initialize::start_initialization(agent),
         Command::Clone { donor } => clone::start_clone(agent, donor),
-        Command::Boot => ensure_started(agent, request.revision.version),
+        Command::Boot => ensure_started(agent, request.revision),
         Command::Resume => resume_primary(agent, request),
-        Command::RenewUuid => renew_uuid(agent, request.revision.version),
+        Command::RenewUuid => renew_uuid(agent, request.revision),
         Command::Fence => fence::fence(agent, request.revision).await,
-        Command::FenceSelf => fence::fence_self(agent, request.revision).await,
+        Command::FenceSelf => {
+            fence::fence_self(&agent.record_store, &agent.mysqld_slot, request.revision).await
+        }
         Command::CatchUp => catch_up::catch_up(agent).await,
-        Command::Kill => Ok(shutdown::kill(agent).await),
+        Command::Kill => Ok(shutdown::kill(&agent.mysqld_slot).await),
         Command::Stop => Ok(shutdown::stop(agent).await),
         Command::Trim { epoch, kept } => {
-            truncate_binlog::truncate_and_start(agent, request.revision.version, *epoch, kept).await
+            truncate_binlog::truncate_and_start(agent, request.revision, *epoch, kept).await
         }
         Command::Discard { epoch, kept } => discard::discard_data(agent, *epoch, kept).await,
         Command::DropArchive {
@@ -260,7 +265,7 @@ async fn execute_command(
             gtids,
             older_than_seconds,
         } => delete_archive::delete_expired(agent, name, gtids, *older_than_seconds).await,
-        Command::Peers if agent.running().is_none() => Ok(CommandOutcome::Done),
+        Command::Peers if agent.mysqld_slot.running().is_none() => Ok(CommandOutcome::Done),
         Command::Follow { .. }
         | Command::Admit { .. }
         | Command::Promote { .. }
@@ -283,7 +288,7 @@ async fn execute_sql_command(
     agent: &Arc<Agent>,
     request: &CommandRequest,
 ) -> Result<CommandOutcome, CommandError> {
-    let running = require_running(agent)?;
+    let running = require_running(&agent.mysqld_slot)?;
     let context =
         &mut CommandSession::acquire_for_version(request.revision, agent, &running).await?;
     let stamp = request.revision;
@@ -335,33 +340,42 @@ async fn execute_sql_command(
     }
 }
 
-fn ensure_started(agent: &Arc<Agent>, version: u64) -> Result<CommandOutcome, CommandError> {
-    if agent.running().is_some() {
+fn ensure_started(
+    agent: &Arc<Agent>,
+    revision: RecordRevision,
+) -> Result<CommandOutcome, CommandError> {
+    if agent.mysqld_slot.running().is_some() {
         return Ok(CommandOutcome::Done);
     }
-    check_start_preconditions(agent)?;
-    supervisor::start_mysqld(agent, version)?;
+    check_start_preconditions(&agent.published, &agent.mysqld_slot)?;
+    supervisor::start_mysqld(agent, revision)?;
     Ok(CommandOutcome::Done)
 }
 
 /// Deletes auto.cnf and starts mysqld. After a crash in between, the operator repeats the command
 /// without a server UUID.
-fn renew_uuid(agent: &Arc<Agent>, version: u64) -> Result<CommandOutcome, CommandError> {
-    check_start_preconditions(agent)?;
+fn renew_uuid(
+    agent: &Arc<Agent>,
+    revision: RecordRevision,
+) -> Result<CommandOutcome, CommandError> {
+    check_start_preconditions(&agent.published, &agent.mysqld_slot)?;
     let file = agent.options.datadir.join("auto.cnf");
     durable::remove_file(&file).map_err(|source| CommandError::Io {
         operation: "remove auto.cnf",
         source,
     })?;
-    agent.refresh_volume(&LiveBinlog::default());
-    supervisor::start_mysqld(agent, version)?;
+    agent.volume_status.refresh(&LiveBinlog::default());
+    supervisor::start_mysqld(agent, revision)?;
     Ok(CommandOutcome::Done)
 }
 
 /// Requires a stopped mysqld, no running job and a complete data directory.
-fn check_start_preconditions(agent: &Agent) -> Result<(), CommandError> {
-    require_stopped(agent)?;
-    let state = agent.state();
+fn check_start_preconditions(
+    published: &PublishedState,
+    mysqld_slot: &MysqldSlot,
+) -> Result<(), CommandError> {
+    require_stopped(published, mysqld_slot)?;
+    let state = published.get();
     if let Some(job) = state.job {
         return Err(CommandError::wrong_state(format!(
             "a {} job is in progress: {}",
@@ -394,8 +408,8 @@ fn resume_primary(
     agent: &Arc<Agent>,
     request: &CommandRequest,
 ) -> Result<CommandOutcome, CommandError> {
-    access::require_not_fenced(&agent.state(), request.revision)?;
-    ensure_started(agent, request.revision.version)
+    access::require_not_fenced(&agent.published.get(), request.revision)?;
+    ensure_started(agent, request.revision)
 }
 
 /// The command's wire name, for logging.

@@ -5,51 +5,30 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use wire::{CommandOutcome, RecordRevision, RejectionReason};
 
-use super::{CommandError, CommandSession, promote::is_stopped_on_all_channels};
-use crate::{
-    agent::{Agent, RunningMysqld},
-    lock,
-};
+use crate::error::CommandError;
+use crate::operations::CommandSession;
+use crate::operations::replication::stop_receiver;
+use crate::state::Agent;
+use crate::state::mysqld_slot::MysqldSlot;
+use crate::state::record_store::RecordStore;
+use crate::state::running::RunningMysqld;
+use crate::util::lock;
 
-/// `STOP REPLICA IO_THREAD` takes 4 to 25 ms (decision 0002), but 2.0 s if the receiver is
-/// connecting to a frozen source, because the first signal is lost.
-const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Limit for the whole operation, after which mysqld is considered hung.
 const FENCE_TIMEOUT: Duration = Duration::from_secs(7);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Setting `offline_mode` either takes about 1 ms or hangs (fact 10).
 const OFFLINE_MODE_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Stops the receivers of all channels and waits for `Replica_IO_Running: No`.
-pub(crate) async fn stop_receiver(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
-    context
-        .session
-        .execute_with_timeout("STOP REPLICA IO_THREAD", STOP_TIMEOUT)
-        .await?;
-    let deadline = Instant::now() + STOP_TIMEOUT;
-    loop {
-        if is_stopped_on_all_channels(context, "Replica_IO_Running").await? {
-            context.observe().await?;
-            return Ok(());
-        }
-        if Instant::now() >= deadline {
-            return Err(CommandError::Failed(
-                "the replication receiver did not stop".to_owned(),
-            ));
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-}
-
 /// Stops acknowledgements. A stopped mysqld is already fenced.
 pub(crate) async fn fence(
     agent: &Arc<Agent>,
     stamp: RecordRevision,
 ) -> Result<CommandOutcome, CommandError> {
-    let Some(running) = agent.running() else {
+    let Some(running) = agent.mysqld_slot.running() else {
         return Ok(CommandOutcome::Done);
     };
     if !lock(&running.state).startup_complete {
@@ -95,21 +74,22 @@ async fn fence_running(
 
 /// Persists the fence, then kills mysqld. Works even if mysqld is unresponsive.
 pub(crate) async fn fence_self(
-    agent: &Arc<Agent>,
+    record_store: &RecordStore,
+    mysqld_slot: &MysqldSlot,
     stamp: RecordRevision,
 ) -> Result<CommandOutcome, CommandError> {
-    agent.update_record(|record| {
+    record_store.update(|record| {
         record.self_fenced = record.self_fenced.max(Some(stamp));
     })?;
-    kill_mysqld(agent).await;
+    kill_mysqld(mysqld_slot).await;
     Ok(CommandOutcome::Done)
 }
 
 /// Briefly tries to set `offline_mode`, then kills and reaps mysqld.
-pub(crate) async fn kill_mysqld(agent: &Arc<Agent>) {
+pub(crate) async fn kill_mysqld(mysqld_slot: &MysqldSlot) {
     // Wait for a concurrent start that was authorized under an older version.
-    drop(lock(&agent.start_lock));
-    let Some(running) = agent.running() else {
+    drop(lock(&mysqld_slot.start_lock));
+    let Some(running) = mysqld_slot.running() else {
         return;
     };
     if let Ok(mut session) = running.command_session.try_lock()
@@ -120,13 +100,13 @@ pub(crate) async fn kill_mysqld(agent: &Arc<Agent>) {
         tracing::info!(%error, "failed to set offline_mode before killing mysqld");
     }
     running.child.kill().await;
-    wait_for_recorded_exit(agent, &running).await;
+    wait_for_recorded_exit(mysqld_slot, &running).await;
 }
 
 /// Waits until the supervisor has recorded the exit, so that the reply reflects it.
-pub(crate) async fn wait_for_recorded_exit(agent: &Arc<Agent>, exited: &Arc<RunningMysqld>) {
+pub(crate) async fn wait_for_recorded_exit(mysqld_slot: &MysqldSlot, exited: &Arc<RunningMysqld>) {
     for _step in 0..1000 {
-        let running = agent.running();
+        let running = mysqld_slot.running();
         if running.is_none_or(|running| !Arc::ptr_eq(&running, exited)) {
             return;
         }

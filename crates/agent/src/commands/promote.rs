@@ -4,22 +4,14 @@
 //! Plain `STOP REPLICA` is avoided because it takes 60 s after a partially received transaction
 //! (fact 13).
 
-use std::time::Duration;
-
 use gtid::GtidSet;
-use tokio::time::{Instant, sleep};
 use wire::{CommandOutcome, ReceiverState, RejectionReason, ServerState};
 
-use super::{CommandError, CommandSession, fence::stop_receiver, renew_incarnation};
-use crate::sql::{
-    accounts::{is_replication_user, kill_connection},
-    session::column_text,
-};
-
-const STOP_TIMEOUT: Duration = Duration::from_secs(4);
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
-const COORDINATOR_QUERY: &str = "SELECT processlist_id AS id FROM performance_schema.threads \
-     WHERE name='thread/sql/replica_sql' AND processlist_id IS NOT NULL";
+use crate::error::CommandError;
+use crate::operations::replication::{is_stopped_on_all_channels, stop_applier, stop_receiver};
+use crate::operations::{CommandSession, renew_incarnation};
+use crate::sql::accounts::is_replication_user;
+use crate::sql::session::column_text;
 
 /// Resets replication and configures semi-sync. Does not enable writes or client access.
 pub(crate) async fn promote(
@@ -70,7 +62,7 @@ pub(super) async fn reset_replication(
         tracing::warn!(source, %unapplied, "resetting replication from an external source");
         if !unapplied.is_empty() {
             // A user may have repointed a replica that had acknowledged but unapplied transactions.
-            renew_incarnation(context.agent)?;
+            renew_incarnation(&context.agent.record_store)?;
         }
     } else if !unapplied.is_empty() {
         return Err(CommandError::wrong_state(format!(
@@ -93,17 +85,6 @@ pub(super) async fn has_in_cluster_source(
     Ok(!context.session.query(&query).await?.is_empty())
 }
 
-/// The published state covers only the first channel, but a user may have added others.
-pub(super) async fn is_stopped_on_all_channels(
-    context: &mut CommandSession<'_>,
-    thread_column: &str,
-) -> Result<bool, CommandError> {
-    let channels = context.session.query("SHOW REPLICA STATUS").await?;
-    Ok(channels
-        .iter()
-        .all(|row| column_text(row, thread_column).as_deref() == Some("No")))
-}
-
 /// Returns the `Source_User` of each replication channel.
 pub(super) async fn channel_users(
     context: &mut CommandSession<'_>,
@@ -113,27 +94,6 @@ pub(super) async fn channel_users(
         .iter()
         .filter_map(|row| column_text(row, "Source_User"));
     Ok(accounts.collect())
-}
-
-/// Kills the coordinator threads until `Replica_SQL_Running` is `No`.
-pub(crate) async fn stop_applier(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
-    let deadline = Instant::now() + STOP_TIMEOUT;
-    loop {
-        if is_stopped_on_all_channels(context, "Replica_SQL_Running").await? {
-            context.observe().await?;
-            return Ok(());
-        }
-        if Instant::now() >= deadline {
-            return Err(CommandError::Failed(
-                "the replication applier did not stop".to_owned(),
-            ));
-        }
-        let threads = context.session.query(COORDINATOR_QUERY).await?;
-        for id in threads.iter().filter_map(|row| column_text(row, "id")) {
-            kill_connection(&mut context.session, &id).await?;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
 }
 
 /// Sets the required acknowledgements. Zero disables semi-sync.

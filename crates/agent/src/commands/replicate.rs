@@ -13,14 +13,14 @@ use wire::{
     layout,
 };
 
-use super::{
-    CommandError, CommandSession,
-    fence::stop_receiver,
-    promote::{channel_users, has_in_cluster_source, reset_replication},
-    renew_incarnation,
-};
+use super::promote::{channel_users, has_in_cluster_source, reset_replication};
+use crate::error::CommandError;
+use crate::operations::replication::stop_receiver;
+use crate::operations::{CommandSession, renew_incarnation};
 use crate::options::Options;
-use crate::sql::{quote, session::column_text};
+use crate::sql::accounts::own_replication_user;
+use crate::sql::quote;
+use crate::sql::session::column_text;
 
 /// How long to wait for the receiver to connect. A timeout is not an error: the published state
 /// shows the result.
@@ -75,7 +75,7 @@ pub(crate) async fn start_replication(
         // Check again now that the receiver is stopped.
         let stopped = context.observe().await?;
         require_no_errant_gtids(&stopped, within)?;
-        let own_user = context.agent.options.replication_user();
+        let own_user = own_replication_user(&context.agent.options);
         if is_source_configured(&stopped, source)
             && channel_users(context).await?.contains(&own_user)
         {
@@ -232,7 +232,7 @@ async fn verify_relay_logs_kept(
     if lost.is_empty() {
         return Ok(());
     }
-    renew_incarnation(context.agent)?;
+    renew_incarnation(&context.agent.record_store)?;
     Err(CommandError::Failed(format!(
         "changing the replication source may have deleted unapplied transactions from the relay \
          logs: {lost}"
@@ -248,7 +248,7 @@ fn change_source_statement(options: &Options, source: &MysqlEndpoint) -> String 
          SOURCE_RETRY_COUNT=0, SOURCE_HEARTBEAT_PERIOD=0.5",
         quote::literal(&source.host),
         source.port,
-        quote::literal(&options.replication_user()),
+        quote::literal(&own_replication_user(options)),
         path(layout::TLS_CA),
         path(layout::TLS_CERT),
         path(layout::TLS_KEY),

@@ -4,13 +4,19 @@
 use std::{sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep, timeout};
-use wire::CommandOutcome;
-use wire::backup::{BACKUP_USER, RECEIVED_VARIABLE};
+use wire::{
+    CommandOutcome,
+    backup::{BACKUP_USER, RECEIVED_VARIABLE},
+};
 
-use super::{CommandError, CommandSession, access, fence, promote};
-use crate::agent::{Agent, RunningMysqld};
-use crate::lock;
+use super::{access, fence, promote};
+use crate::error::CommandError;
+use crate::operations::CommandSession;
 use crate::sql::session::{Session, SqlError, column_text};
+use crate::state::Agent;
+use crate::state::mysqld_slot::MysqldSlot;
+use crate::state::running::RunningMysqld;
+use crate::util::lock;
 
 /// Time allowed for becoming read-only before a shutdown.
 const READ_ONLY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -21,8 +27,8 @@ const ARCHIVER_POLL_INTERVAL: Duration = Duration::from_millis(10);
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Kills mysqld with SIGKILL.
-pub(crate) async fn kill(agent: &Arc<Agent>) -> CommandOutcome {
-    fence::kill_mysqld(agent).await;
+pub(crate) async fn kill(mysqld_slot: &MysqldSlot) -> CommandOutcome {
+    fence::kill_mysqld(mysqld_slot).await;
     CommandOutcome::Done
 }
 
@@ -42,7 +48,7 @@ pub(crate) async fn stop(agent: &Arc<Agent>) -> CommandOutcome {
 
 /// Shuts mysqld down cleanly if that is safe, otherwise kills it. Returns after it exits.
 pub(crate) async fn shut_down_mysqld(agent: &Arc<Agent>) {
-    let Some(running) = agent.running() else {
+    let Some(running) = agent.mysqld_slot.running() else {
         return;
     };
     match timeout(
@@ -74,7 +80,7 @@ pub(crate) async fn shut_down_mysqld(agent: &Arc<Agent>) {
             running.child.kill().await;
         }
     }
-    fence::wait_for_recorded_exit(agent, &running).await;
+    fence::wait_for_recorded_exit(&agent.mysqld_slot, &running).await;
 }
 
 /// Sends SIGTERM once `super_read_only` has taken effect and no commits are waiting. Holds the

@@ -8,13 +8,17 @@ use std::sync::Arc;
 
 use gtid::GtidSet;
 use wire::{
-    CommandOutcome, DataDirState, RejectionReason, RollbackMarker, RollbackMethod, VolumeState,
+    CommandOutcome, DataDirState, RecordRevision, RejectionReason, RollbackMarker, RollbackMethod,
+    VolumeState,
 };
 
-use super::{CommandError, renew_incarnation, require_stopped};
-use crate::agent::{Agent, RunningMysqld};
-use crate::mysqld::supervisor;
-use crate::sql::session::{Session, SqlError};
+use super::require_stopped;
+use crate::error::CommandError;
+use crate::jobs::supervisor;
+use crate::operations::renew_incarnation;
+use crate::options::Options;
+use crate::state::Agent;
+use crate::state::published::PublishedState;
 use crate::volume::archive::ArchiveError;
 use crate::volume::live_binlog::LiveBinlog;
 use crate::volume::record;
@@ -23,14 +27,15 @@ use crate::volume::truncation::{
     required_archive_bytes,
 };
 
-/// Truncates the binlog and starts mysqld. The published state shows the result.
+/// Truncates the binlog and starts mysqld. The published state shows the result. `epoch` is the
+/// one whose transactions are rolled back, which may precede that of `revision`.
 pub(crate) async fn truncate_and_start(
     agent: &Arc<Agent>,
-    version: u64,
+    revision: RecordRevision,
     epoch: u64,
     kept: &GtidSet,
 ) -> Result<CommandOutcome, CommandError> {
-    let state = agent.state();
+    let state = agent.published.get();
     let on_disk = match state.volume {
         VolumeState::Data { on_disk } => on_disk,
         VolumeState::Empty | VolumeState::Partial { .. } => {
@@ -39,11 +44,11 @@ pub(crate) async fn truncate_and_start(
         VolumeState::Unreadable { message } => return Err(CommandError::wrong_state(message)),
         VolumeState::Locked => return Err(CommandError::volume_unavailable()),
     };
-    if agent.running().is_some() && on_disk.rollback.is_some() {
+    if agent.mysqld_slot.running().is_some() && on_disk.rollback.is_some() {
         // A previous attempt of this command has already started mysqld.
         return Ok(CommandOutcome::Started);
     }
-    require_stopped(agent)?;
+    require_stopped(&agent.published, &agent.mysqld_slot)?;
     if let Some(job) = state.job {
         return Err(CommandError::wrong_state(format!(
             "a {} job is in progress: {}",
@@ -58,14 +63,14 @@ pub(crate) async fn truncate_and_start(
     let booted = tokio::task::spawn_blocking(move || {
         let booted = run_truncation(&worker, &on_disk, epoch, &kept).and_then(|truncated| {
             if truncated {
-                supervisor::start_mysqld(&worker, version).map(|()| CommandOutcome::Started)
+                supervisor::start_mysqld(&worker, revision).map(|()| CommandOutcome::Started)
             } else {
                 Ok(CommandOutcome::Done)
             }
         });
         if booted.is_err() {
             // After a successful start, the volume is rescanned when mysqld exits.
-            worker.refresh_volume(&LiveBinlog::default());
+            worker.volume_status.refresh(&LiveBinlog::default());
         }
         booted
     });
@@ -81,7 +86,8 @@ fn run_truncation(
     epoch: u64,
     kept: &GtidSet,
 ) -> Result<bool, CommandError> {
-    let Some(undo) = begin_truncation(agent, on_disk, epoch, kept)? else {
+    let Some(undo) = begin_truncation(&agent.options, &agent.published, on_disk, epoch, kept)?
+    else {
         return Ok(false);
     };
     let archive = agent.options.archive_dir();
@@ -90,18 +96,19 @@ fn run_truncation(
         archive: &archive,
         marker: &undo,
     };
-    renew_incarnation(agent)?;
+    renew_incarnation(&agent.record_store)?;
     for step in trim.remaining_steps().map_err(to_command_error)? {
         tracing::info!(%step, uuid = %undo.uuid, epoch = undo.epoch, "running binlog truncation step");
         trim.execute_step(&step).map_err(to_command_error)?;
     }
-    agent.publish_rollback_start(&undo);
+    agent.volume_status.publish_rollback_start(&undo);
     Ok(true)
 }
 
 /// Checks the preconditions and writes the rollback marker.
 fn begin_truncation(
-    agent: &Agent,
+    options: &Options,
+    published: &PublishedState,
     on_disk: &DataDirState,
     epoch: u64,
     kept: &GtidSet,
@@ -124,15 +131,14 @@ fn begin_truncation(
     let uuid = on_disk
         .uuid
         .ok_or_else(|| CommandError::wrong_state("the data directory has no server UUID"))?;
-    let (path, range) =
-        find_truncation_range(&agent.options.datadir, kept).map_err(to_command_error)?;
+    let (path, range) = find_truncation_range(&options.datadir, kept).map_err(to_command_error)?;
     let Some(range) = range.filter(|range| range.gtids == errant) else {
         return Err(CommandError::wrong_state(format!(
             "{} no longer contains {errant}",
             path.display()
         )));
     };
-    let free = agent.state().disk.free_bytes;
+    let free = published.get().disk.free_bytes;
     if free < required_archive_bytes(&range) {
         return Err(CommandError::refused(
             RejectionReason::NoSpace,
@@ -149,7 +155,7 @@ fn begin_truncation(
         method: RollbackMethod::Trim,
         fallback_reason: String::new(),
     };
-    record::write_rollback_marker(&agent.options.agent_dir, &undo)?;
+    record::write_rollback_marker(&options.agent_dir, &undo)?;
     Ok(Some(undo))
 }
 
@@ -165,51 +171,4 @@ fn to_command_error(error: TruncationError) -> CommandError {
     } else {
         error.into()
     }
-}
-
-/// Checks that no truncated transaction survived recovery (fact 2), and otherwise marks the data
-/// for discarding. Runs once per start, before the server state is published.
-pub(crate) async fn verify_truncation(
-    agent: &Agent,
-    running: &RunningMysqld,
-    session: &mut Session,
-) -> Result<(), SqlError> {
-    const EXECUTED: &str = "SELECT @@global.gtid_executed AS executed";
-    let agent_dir = &agent.options.agent_dir;
-    let failed = |detail: String| SqlError::UnexpectedResult {
-        statement: EXECUTED.to_owned(),
-        detail,
-    };
-    let Some(undo) =
-        record::read_rollback_marker(agent_dir).map_err(|error| failed(error.to_string()))?
-    else {
-        return Ok(());
-    };
-    let executed = session
-        .query_gtids(EXECUTED, "executed")
-        .await?
-        .ok_or_else(|| failed("no rows returned".to_owned()))?;
-    let remaining = executed.subtract(&undo.kept);
-    if remaining.is_empty() && undo.method == RollbackMethod::Trim {
-        record::remove_rollback_marker(agent_dir).map_err(|error| failed(error.to_string()))?;
-        agent.publish(|state| {
-            if let VolumeState::Data { on_disk } = &mut state.volume {
-                on_disk.rollback = None;
-            }
-        });
-        tracing::info!(uuid = %undo.uuid, epoch = undo.epoch, "rolled back unacknowledged transactions");
-        return Ok(());
-    }
-    let reason =
-        format!("InnoDB had already committed {remaining}, which was truncated from the binlog");
-    let discard = RollbackMarker {
-        method: RollbackMethod::Discard,
-        fallback_reason: reason.clone(),
-        ..undo
-    };
-    record::write_rollback_marker(agent_dir, &discard)
-        .map_err(|error| failed(error.to_string()))?;
-    tracing::error!(reason = %reason, "rollback failed; killing mysqld to re-clone the instance");
-    running.child.kill().await;
-    Err(failed(reason))
 }

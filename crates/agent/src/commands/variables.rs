@@ -1,30 +1,14 @@
 //! `PutBack`: reverts forced variables to their required values. Other variables are refused.
 
-use wire::{CommandOutcome, DurabilityLevel};
+use wire::CommandOutcome;
 
-use super::{CommandError, CommandSession, promote::stop_applier};
-use crate::{
-    agent::RunningMysqld,
-    lock,
-    mysqld::settings::{forced_variables, is_dynamic},
-    sql::{observe, session::column_text},
-};
-
-/// A forced variable and its value.
-type Setting = (&'static str, String);
-
-/// Variables that block writes. `read_only` is last because it outlasts `super_read_only`.
-const READ_ONLY_VARIABLES: [&str; 2] = ["super_read_only", "read_only"];
-
-/// The variable values required now. A writable primary must also stay writable, because the
-/// operator would not treat a manual `read_only` as a failure.
-pub(crate) fn desired_variables(running: &RunningMysqld, level: DurabilityLevel) -> Vec<Setting> {
-    let mut desired = forced_variables(level);
-    if lock(&running.state).is_writable_primary() {
-        desired.extend(READ_ONLY_VARIABLES.map(|name| (name, "0".to_owned())));
-    }
-    desired
-}
+use crate::error::CommandError;
+use crate::mysqld::settings::is_dynamic;
+use crate::operations::CommandSession;
+use crate::operations::drift::{Setting, desired_variables, find_drift};
+use crate::operations::replication::stop_applier;
+use crate::sql::session::column_text;
+use crate::util::lock;
 
 /// Validates all names, then reverts the variables.
 pub(crate) async fn revert_variables(
@@ -33,7 +17,8 @@ pub(crate) async fn revert_variables(
 ) -> Result<CommandOutcome, CommandError> {
     let record = context
         .agent
-        .record()
+        .record_store
+        .get()
         .ok_or_else(CommandError::volume_unavailable)?;
     let forced = desired_variables(context.running, record.acknowledge);
     let mut desired = settings
@@ -45,7 +30,7 @@ pub(crate) async fn revert_variables(
     for (name, value) in &desired {
         set_variable(context, name, value).await?;
     }
-    let drift = observe::find_drift(&mut context.session, &forced).await?;
+    let drift = find_drift(&mut context.session, &forced).await?;
     lock(&context.running.state).drift.clone_from(&drift);
     context.observe().await?;
     match drift.iter().find(|drift| settings.contains(&drift.name)) {

@@ -25,8 +25,8 @@ use tokio::{
     sync::watch,
 };
 
-use crate::lock;
 use crate::mysqld::error_log::ErrorLog;
+use crate::util::lock;
 use crate::volume::durable;
 
 /// The exit code or terminating signal of a child process.

@@ -1,18 +1,18 @@
 //! Validates a my.cnf before a rolling restart, using `mysqld --validate-config` (Reference Manual
 //! 7.1.3; about 0.1 s). The running server is only queried, not changed.
 
-use std::{collections::BTreeSet, fs, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, fs, path::Path, time::Duration};
 
+use server::option_file::OptionFile;
 use tokio::{sync::Mutex, time::timeout};
 use wire::{ConfigValidationResponse, variables::parse_size};
 
-use super::system_tables::{missing_libraries, query_names};
-use super::{child::ProcessManager, option_file::OptionFile, settings};
-use crate::agent::Agent;
-use crate::commands::{CommandError, require_running};
+use super::child::ProcessManager;
+use super::settings;
+use crate::error::CommandError;
 use crate::options::Options;
 use crate::sql::quote;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Login, Session, SqlError, column_text};
 
 const VALIDATION_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -31,16 +31,18 @@ const AUTH_PLUGINS_QUERY: &str = "SELECT plugin_name AS name FROM information_sc
 
 /// Checks whether mysqld would accept `my_cnf`.
 pub(crate) async fn validate_config(
-    agent: &Arc<Agent>,
+    options: &Options,
+    children: &ProcessManager,
+    login: Login,
     my_cnf: &str,
 ) -> Result<ConfigValidationResponse, CommandError> {
     let file = OptionFile::parse(my_cnf);
-    let mut session = Session::lazy(require_running(agent)?.login.clone());
+    let mut session = Session::lazy(login);
     let mut error = check_against_server(&mut session, &file).await?;
     if error.is_none() {
         let plugins = query_names(&mut session, PLUGINS_QUERY).await?;
         drop(session);
-        error = run_validation(&agent.options, &agent.children, &file, &plugins).await?;
+        error = run_validation(options, children, &file, &plugins).await?;
     }
     Ok(ConfigValidationResponse { error })
 }
@@ -186,4 +188,29 @@ async fn is_known_time_zone(session: &mut Session, zone: &str) -> Result<bool, S
 /// Expands a size such as `16k` to bytes, as the server reports it.
 fn normalize_size(value: &str) -> String {
     parse_size(value).map_or_else(|| value.to_ascii_lowercase(), |bytes| bytes.to_string())
+}
+
+/// Returns the configured plugin and component libraries that the image lacks.
+pub(crate) async fn missing_libraries<'a>(
+    session: &mut Session,
+    file: &'a OptionFile,
+) -> Result<Vec<&'a str>, SqlError> {
+    let directory = query_names(session, "SELECT @@GLOBAL.plugin_dir AS name")
+        .await?
+        .concat();
+    let mut libraries = [file.plugin_libraries(), file.components()].concat();
+    libraries.retain(|name| !Path::new(&directory).join(format!("{name}.so")).is_file());
+    Ok(libraries)
+}
+
+/// Returns the column `name` of every row.
+pub(crate) async fn query_names(
+    session: &mut Session,
+    query: &str,
+) -> Result<Vec<String>, SqlError> {
+    let rows = session.query(query).await?;
+    Ok(rows
+        .iter()
+        .filter_map(|row| column_text(row, "name"))
+        .collect())
 }

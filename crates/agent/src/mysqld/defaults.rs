@@ -3,8 +3,10 @@
 
 use std::fs;
 
-use super::option_file::{OptionFile, Setting};
-use crate::{options::Options, volume::disk_space::read_disk_space};
+use server::option_file::{OptionFile, Setting};
+
+use crate::options::Options;
+use crate::volume::disk_space::read_disk_space;
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;

@@ -13,7 +13,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::lock;
+use crate::util::lock;
 
 /// How long to wait for the rest of the log after mysqld exits.
 const EOF_TIMEOUT: Duration = Duration::from_millis(500);

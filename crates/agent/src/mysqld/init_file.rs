@@ -8,14 +8,12 @@ use std::{
     path::Path,
 };
 
-use crate::sql::{
-    accounts::{
-        ADMIN_USER, AGENT_USER, NO_PASSWORD_HISTORY, OWN_CONNECTION_LIMIT, ReplicationAccount,
-        create_locked_statement, reload_statements,
-    },
-    quote,
-    session::SESSION_SETTINGS,
+use crate::sql::accounts::{
+    ADMIN_USER, AGENT_USER, NO_PASSWORD_HISTORY, OWN_CONNECTION_LIMIT, ReplicationAccount,
+    create_locked_statement, reload_statements,
 };
+use crate::sql::quote;
+use crate::sql::session::SESSION_SETTINGS;
 
 /// Returns the statements that set up the agent and peer accounts. All replication accounts are
 /// locked first, so unlisted ones stay locked (clustering.md, section 14). `preparation` runs before

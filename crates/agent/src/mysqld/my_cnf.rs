@@ -10,10 +10,11 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use server::option_file::OptionFile;
 use wire::layout;
 
-use super::option_file::OptionFile;
-use crate::{options::Options, volume::durable};
+use crate::options::Options;
+use crate::volume::durable;
 
 /// The Pod's copy. It survives a node reboot but not Pod deletion.
 fn pod_copy_path(options: &Options) -> PathBuf {

@@ -3,10 +3,12 @@
 
 use std::{path::Path, process::Command};
 
-use server::forced;
-use wire::{DurabilityLevel, layout};
+use server::{forced, option_file::TIME_ZONE};
+use wire::{DurabilityLevel, layout, variables::parse_size};
 
 use crate::options::Options;
+use crate::sql::quote;
+use crate::sql::session::{Session, SqlError};
 
 /// Forced variables that cannot be changed at run time.
 const STATIC_VARIABLES: [&str; 7] = [
@@ -156,4 +158,43 @@ pub(super) fn recipient_command(options: &Options, socket: &Path, init_file: &Pa
         ))
         .arg(format!("--init-file={}", init_file.display()));
     command
+}
+
+/// Parses `mysqld  Ver 9.7.4-2 for Linux`.
+pub(crate) fn parse_version(output: &str) -> Option<String> {
+    let (_, rest) = output.split_once(" Ver ")?;
+    rest.split([' ', '-']).next().map(str::to_owned)
+}
+
+const ER_WRONG_TYPE_FOR_VAR: u16 = 1232;
+
+/// Sets a variable to a value in option file syntax, or to its default. `name` must be a known
+/// variable, not user text.
+pub(crate) async fn set_global(
+    session: &mut Session,
+    name: &str,
+    value: Option<&str>,
+) -> Result<(), SqlError> {
+    let variable = if name == TIME_ZONE { "time_zone" } else { name };
+    let statement = |value: &str| format!("SET GLOBAL {variable}={value}");
+    let Some(value) = value else {
+        return session.execute(&statement("DEFAULT")).await;
+    };
+    let decimal = value.parse::<f64>().ok().filter(|it| it.is_finite());
+    let integer = parse_size(value).map(|it| it.to_string());
+    if let Some(number) = integer.or(decimal.map(|it| it.to_string())) {
+        match session.execute(&statement(&number)).await {
+            // A string variable may hold digits.
+            Err(error) if error.code() == Some(ER_WRONG_TYPE_FOR_VAR) => {}
+            result => return result,
+        }
+    }
+    // Flags that are no longer listed must return to their defaults.
+    let is_partial = name == "optimizer_switch" && !value.contains("default");
+    let text = if is_partial {
+        format!("default,{value}")
+    } else {
+        value.to_owned()
+    };
+    session.execute(&statement(&quote::literal(&text))).await
 }

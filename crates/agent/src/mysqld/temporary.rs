@@ -7,8 +7,9 @@ use tokio::time::sleep;
 
 use super::child::{ChildExitStatus, ChildProcess};
 use super::{init_file, settings};
-use crate::agent::Agent;
-use crate::commands::CommandError;
+use crate::error::CommandError;
+use crate::mysqld::child::ProcessManager;
+use crate::options::Options;
 use crate::sql::accounts::{AGENT_USER, generate_password};
 use crate::sql::session::{Login, Session, SqlError};
 use crate::volume::durable;
@@ -25,10 +26,14 @@ pub(crate) struct TemporaryServer {
 
 impl TemporaryServer {
     /// The caller must hold the lock of the pre-initialized directory, and mark it as used.
-    pub(crate) fn start(agent: &Agent, arguments: &[String]) -> Result<Self, CommandError> {
+    pub(crate) fn start(
+        options: &Options,
+        children: &ProcessManager,
+        arguments: &[String],
+    ) -> Result<Self, CommandError> {
         let io = |operation| move |source| CommandError::Io { operation, source };
         let login = Login {
-            socket: agent.options.run_dir.join("recipient.sock"),
+            socket: options.run_dir.join("recipient.sock"),
             user: AGENT_USER.to_owned(),
             password: generate_password(),
         };
@@ -38,9 +43,8 @@ impl TemporaryServer {
             &init_file::account_statements(&[], &login.password, &[]),
         )
         .map_err(io("write the init file"))?;
-        let mut command = settings::recipient_command(&agent.options, &login.socket, &file);
-        let child = agent
-            .children
+        let mut command = settings::recipient_command(options, &login.socket, &file);
+        let child = children
             .spawn_server(&login.socket, command.args(arguments))
             .map_err(io("start a temporary server"))?;
         Ok(Self { child, login })

@@ -7,7 +7,8 @@ use sha2::{Digest, Sha256};
 
 use super::quote;
 use super::session::{Session, SqlError, column_text};
-use crate::api::certificate::SubjectPattern;
+use crate::options::Options;
+use crate::tls::certificate::SubjectPattern;
 
 /// The agent's own account.
 pub(crate) const AGENT_USER: &str = "katazuke_agent";
@@ -302,6 +303,21 @@ pub(crate) fn from_client_sessions() -> String {
          AND processlist_user NOT IN ('{AGENT_USER}','event_scheduler','system user') AND NOT {}",
         is_replication_user("processlist_user")
     )
+}
+
+/// SQL condition for the current application account in `mysql.user`.
+pub(crate) const IS_APP_ACCOUNT: &str = "user_attributes->>'$.metadata.katazuke_app'='current'";
+
+/// SQL condition that an account in `mysql.user` can get a second password without losing a login.
+pub(crate) const CAN_RETAIN_PASSWORD: &str = "authentication_string<>'' \
+     AND user_attributes->'$.additional_password' IS NULL \
+     AND plugin IN ('caching_sha2_password', 'sha256_password', 'mysql_native_password') \
+     AND plugin IN (SELECT plugin_name COLLATE utf8mb3_bin FROM information_schema.plugins \
+     WHERE plugin_status='ACTIVE')";
+
+/// The account that this server replicates with.
+pub(crate) fn own_replication_user(options: &Options) -> String {
+    replication_user_name(&wire::peer_name(&options.instance, options.generation))
 }
 
 #[cfg(test)]

@@ -5,23 +5,16 @@
 //! are already connected cannot take the additional ones. System accounts have their own limit,
 //! which overrides the global one. No session is disconnected.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use super::session::{Session, SqlError};
-use crate::agent::{Agent, RunningMysqld};
-use crate::lock;
-
-const WARNING: &str = "ConnectionsExhausted";
-/// Keeps a load near the limit from toggling the warning.
-const WARNING_DURATION: Duration = Duration::from_mins(1);
 /// The alert `KatazukeConnectionsExhausted` subtracts this number.
 const EXTRA_CONNECTIONS: u64 = 16;
 
 /// `max_connections` and `max_user_connections`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Limits {
-    pub(super) total: u64,
-    pub(super) per_account: u64,
+    pub(crate) total: u64,
+    pub(crate) per_account: u64,
 }
 
 impl Limits {
@@ -53,11 +46,11 @@ impl Limits {
 pub(crate) struct ConnectionReserve {
     /// The limits to restore, while the reserve may be open.
     configured: Option<Limits>,
-    last_exhausted: Option<Instant>,
+    pub(crate) last_exhausted: Option<Instant>,
 }
 
 impl ConnectionReserve {
-    fn desired_limits(&mut self, live: Limits, connected: u64, now: Instant) -> Limits {
+    pub(crate) fn desired_limits(&mut self, live: Limits, connected: u64, now: Instant) -> Limits {
         let configured = self
             .configured
             .map_or(live, |saved| saved.updated_from(live));
@@ -69,40 +62,6 @@ impl ConnectionReserve {
         self.last_exhausted = Some(now);
         configured.with_reserve()
     }
-}
-
-/// Opens or closes the reserve. Runs after every observation, on an established connection.
-pub(crate) async fn maintain(
-    agent: &Agent,
-    running: &RunningMysqld,
-    session: &mut Session,
-    live: Limits,
-    connected: u64,
-) -> Result<(), SqlError> {
-    let (desired, last_exhausted) = {
-        let reserve = &mut lock(&running.state).connection_reserve;
-        (
-            reserve.desired_limits(live, connected, Instant::now()),
-            reserve.last_exhausted,
-        )
-    };
-    if desired != live {
-        let total = format!("GLOBAL max_connections={}", desired.total);
-        let per_account = format!("GLOBAL max_user_connections={}", desired.per_account);
-        // Apply the restriction first, so that applications never see the additional connections.
-        let statement = if desired.total > live.total {
-            format!("SET {per_account}, {total}")
-        } else {
-            format!("SET {total}, {per_account}")
-        };
-        session.query_without_timeout(&statement).await?;
-    }
-    let is_recent = last_exhausted.is_some_and(|at| at.elapsed() < WARNING_DURATION);
-    let message = "All connections were in use within the last minute. New application \
-         connections fail with error 1040 or 1203. Reduce the connection pools, or increase \
-         max_connections.";
-    agent.set_warning(WARNING, is_recent.then(|| message.to_owned()));
-    Ok(())
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! SQL access to the local mysqld: sessions, state queries and account management.
 
+use gtid::Gtid;
+
 pub(crate) mod accounts;
 pub(crate) mod catalog;
 pub(crate) mod connection_reserve;
@@ -7,5 +9,17 @@ mod lag;
 pub(crate) mod observe;
 pub(crate) mod probe;
 pub(crate) mod session;
+pub(crate) mod upgrade_check;
 
 pub(crate) use wire::quote;
+
+/// The statements of an empty transaction. mysqld ignores it if the GTID is already executed.
+pub(crate) fn empty_transaction(gtid: &Gtid) -> [String; 4] {
+    [
+        &format!("SET SESSION gtid_next='{gtid}'"),
+        "BEGIN",
+        "COMMIT",
+        "SET SESSION gtid_next='AUTOMATIC'",
+    ]
+    .map(str::to_owned)
+}

@@ -7,17 +7,15 @@ use gtid::GtidSet;
 use mysql_async::Row;
 use wire::{
     BinlogPosition, ReceiverState, RecordRevision, RelayLogDurability, ReplicationStatus,
-    SemiSyncSource, ServerState, SettingDrift,
+    SemiSyncSource, ServerState, source::SOURCE_CHANNEL,
 };
 
-use super::{
-    accounts::from_client_sessions,
-    connection_reserve::Limits,
-    lag,
-    session::{NO_TIMEOUT, STATEMENT_TIMEOUT, Session, SqlError, column_text},
-};
-use crate::standby::channel::is_source_channel;
-use crate::{mysqld::settings::is_dynamic, volume::live_binlog::LiveBinlog};
+use super::accounts::from_client_sessions;
+use super::connection_reserve::Limits;
+use super::lag;
+use super::session::{NO_TIMEOUT, STATEMENT_TIMEOUT, Session, SqlError, column_text};
+use crate::util::lock;
+use crate::volume::live_binlog::LiveBinlog;
 
 const VARIABLES_QUERY: &str = "SELECT @@global.server_uuid AS server_uuid, @@global.version AS version, \
      @@global.gtid_executed AS gtid_executed, @@global.offline_mode AS offline_mode, \
@@ -158,7 +156,7 @@ async fn binlog_end(
 ) -> Result<(BinlogPosition, GtidSet), SqlError> {
     let mut attempts = 0;
     loop {
-        let read = crate::lock(binlog).read(datadir);
+        let read = lock(binlog).read(datadir);
         match read {
             Ok(last) => return Ok(last),
             Err(error) if attempts == BINLOG_RETRIES => {
@@ -211,7 +209,7 @@ pub(crate) async fn observe(
         as_of: poll_start.as_of,
         uuid,
         version: variables.required_column("version")?,
-        no_op_gtids: crate::lock(binlog).no_op_gtids(uuid).intersect(&executed),
+        no_op_gtids: lock(binlog).no_op_gtids(uuid).intersect(&executed),
         executed,
         read_only: variables.bool_column("super_read_only")?,
         offline: variables.bool_column("offline_mode")?,
@@ -424,37 +422,9 @@ impl<'a> ResultRow<'a> {
     }
 }
 
-/// Returns the forced variables that differ from their required values.
-pub(crate) async fn find_drift(
-    session: &mut Session,
-    forced: &[(&'static str, String)],
-) -> Result<Vec<SettingDrift>, SqlError> {
-    let columns: Vec<String> = forced
-        .iter()
-        .map(|(name, _)| format!("@@global.{name} AS {name}"))
-        .collect();
-    let statement = format!("SELECT {}", columns.join(", "));
-    let rows = session.query(&statement).await?;
-    let Some(row) = rows.first() else {
-        return Ok(Vec::new());
-    };
-    Ok(forced
-        .iter()
-        .map(|(name, want)| {
-            (
-                name,
-                want,
-                column_text(row, name).unwrap_or_else(|| "NULL".to_owned()),
-            )
-        })
-        .filter(|(_, want, have)| *want != have)
-        .map(|(name, want, have)| SettingDrift {
-            name: (*name).to_owned(),
-            want: want.clone(),
-            have,
-            restart: !is_dynamic(name),
-        })
-        .collect())
+/// Whether a row of `SHOW REPLICA STATUS` describes the source's channel.
+pub(crate) fn is_source_channel(row: &Row) -> bool {
+    column_text(row, "Channel_Name").as_deref() == Some(SOURCE_CHANNEL)
 }
 
 #[cfg(test)]

@@ -5,10 +5,10 @@ use std::{path::PathBuf, time::Duration};
 
 use gtid::GtidSet;
 use mysql_async::{Conn, OptsBuilder, Row, prelude::Queryable};
-pub(crate) use server::session::SESSION_SETTINGS;
 use tokio::time::timeout;
 
 use crate::volume::live_binlog::LiveBinlogError;
+pub(crate) use server::session::SESSION_SETTINGS;
 
 /// Default statement timeout.
 pub(crate) const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -8,11 +8,12 @@ use tokio::time::{Instant, sleep};
 use wire::sql_object::Sensitive;
 
 use super::Rejection;
-use crate::agent::{Agent, RunningMysqld};
-use crate::maintenance::is_serving_writes;
+use crate::operations::is_serving_writes;
 use crate::sql::accounts::kill_connection;
 use crate::sql::quote;
 use crate::sql::session::{Session, SqlError, column_text};
+use crate::state::published::PublishedState;
+use crate::state::running::RunningMysqld;
 
 const ER_PARSE_ERROR: u16 = 1064;
 /// Too many connections, shutdown, read-only, query interrupted, read-only mode and offline mode.
@@ -57,16 +58,16 @@ impl Statement {
 
 /// The session of the current request.
 pub(super) struct Connection<'a> {
-    pub(super) agent: &'a Agent,
+    pub(super) published: &'a PublishedState,
     pub(super) running: &'a RunningMysqld,
     pub(super) session: &'a mut Session,
 }
 
 impl Connection<'_> {
     pub(super) fn require_writable(&self) -> Result<(), Rejection> {
-        if is_serving_writes(self.agent, self.running) {
+        if is_serving_writes(self.published, self.running) {
             Ok(())
-        } else if crate::standby::is_recorded(self.agent) {
+        } else if self.published.is_standby() {
             Err(Rejection::postponed(
                 "the cluster is a standby, which is read-only until its promotion",
             ))

@@ -6,7 +6,7 @@ use wire::sql_object::{Database, Request, Response};
 
 use super::connection::{Connection, Statement, text};
 use super::{Rejection, init_sql, validate};
-use crate::commands::app_account::Credentials;
+use crate::mysqld::credentials::Credentials;
 use crate::sql::quote;
 
 const TABLE_NAME: &str = "katazuke_databases";

@@ -7,7 +7,6 @@
 //! because it is the definer of the script's views, triggers, routines and events.
 
 use std::{
-    collections::BTreeMap,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -22,6 +21,7 @@ use super::connection::{Connection, Statement, error_number};
 use super::database::{Record, TABLE};
 use crate::sql::accounts::{NO_PASSWORD_HISTORY, OWN_CONNECTION_LIMIT, generate_password};
 use crate::sql::quote;
+use crate::state::script_runs::{ScriptResult, ScriptRun, ScriptRuns};
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Keeps the script out of the slow query log, which the agent forwards to its own log.
@@ -30,23 +30,6 @@ const SESSION_SETTINGS: &str = "SET NAMES utf8mb4, SESSION long_query_time = 315
 const STARTED: &str = "started";
 const SUCCEEDED: &str = "succeeded";
 const FAILED: &str = "failed";
-
-/// The scripts that this mysqld has started and whose results are not recorded yet, by database.
-#[derive(Debug, Default)]
-pub(super) struct ScriptRuns(BTreeMap<String, ScriptRun>);
-
-#[derive(Debug)]
-struct ScriptRun {
-    attempt: u32,
-    result: Arc<OnceLock<ScriptResult>>,
-}
-
-#[derive(Debug)]
-enum ScriptResult {
-    Succeeded,
-    Failed { error: Sensitive, report: String },
-    Disconnected,
-}
 
 /// The state that a record shows once no script is running.
 fn recorded_state(record: &Record, attempt: u32) -> InitState {

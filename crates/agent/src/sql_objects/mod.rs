@@ -21,27 +21,15 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response as HttpResponse},
 };
-use tokio::{sync::Mutex, time::timeout};
+use tokio::time::timeout;
 use wire::sql_object::{Operation, Request, Response};
 
-use crate::agent::Agent;
-use crate::commands::app_account::Credentials;
-use crate::sql::session::{Login, Session};
+use crate::mysqld::credentials::Credentials;
+use crate::state::Agent;
 use connection::Connection;
-use init_sql::ScriptRuns;
 
 /// How long a request waits for the previous one, which may be dropping a large database.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The connection and the init scripts of one mysqld process.
-#[derive(Debug)]
-pub(crate) struct SqlObjects(Mutex<(Session, ScriptRuns)>);
-
-impl SqlObjects {
-    pub(crate) fn new(login: Login) -> Self {
-        Self(Mutex::new((Session::lazy(login), ScriptRuns::default())))
-    }
-}
 
 /// Why a request was not carried out.
 #[derive(Debug, PartialEq, Eq)]
@@ -85,14 +73,14 @@ async fn execute(agent: &Agent, request: &Request) -> Result<Response, Rejection
     if request.cluster_uid != agent.options.cluster_uid {
         return Err(Rejection::postponed("it belongs to another cluster"));
     }
-    let running = agent.running();
+    let running = agent.mysqld_slot.running();
     let running = running.ok_or_else(|| Rejection::postponed("mysqld is not running"))?;
-    let mut state = timeout(QUEUE_TIMEOUT, running.sql_objects.0.lock())
+    let mut state = timeout(QUEUE_TIMEOUT, running.sql_objects.lock())
         .await
         .map_err(|_| Rejection::postponed("an earlier statement is still running"))?;
     let (session, scripts) = &mut *state;
     let connection = &mut Connection {
-        agent,
+        published: &agent.published,
         running: &running,
         session,
     };

@@ -9,7 +9,7 @@ use wire::sql_object::{Request, Response, Sensitive, User};
 use super::connection::{Connection, Statement, is_true, text};
 use super::privileges::Privileges;
 use super::{Rejection, password_hash, validate};
-use crate::commands::app_account::Credentials;
+use crate::mysqld::credentials::Credentials;
 use crate::sql::accounts::NO_PASSWORD_HISTORY;
 use crate::sql::quote;
 

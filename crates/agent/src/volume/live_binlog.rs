@@ -12,11 +12,10 @@ use std::{
 use gtid::{GtidSet, Uuid};
 use wire::{BinlogPosition, VolumeState, layout};
 
-use super::{
-    binlog::{BinlogError, BinlogScan, no_op::NoOpGtids},
-    on_disk::{VolumeScanError, read_log_index},
-    scan_checkpoint::{self, Scans},
-};
+use super::binlog::no_op::NoOpGtids;
+use super::binlog::{BinlogError, BinlogScan};
+use super::on_disk::{VolumeScanError, read_log_index};
+use super::scan_checkpoint::{self, Scans};
 
 /// The current binlog could not be read.
 #[derive(Debug, thiserror::Error)]
@@ -140,7 +139,7 @@ impl LiveBinlog {
 }
 
 /// `binlog.000012` is 12.
-pub(super) fn file_number(path: &Path) -> u64 {
+pub(crate) fn file_number(path: &Path) -> u64 {
     path.extension()
         .and_then(|extension| extension.to_str())
         .and_then(|extension| extension.parse().ok())

@@ -10,11 +10,9 @@ use std::{
 use gtid::{GtidSet, Uuid};
 use wire::{BinlogFileSummary, DataDirState, VolumeState, layout};
 
-use super::{
-    binlog::{BinlogError, BinlogScan},
-    live_binlog::LiveBinlog,
-    record::{AgentRecordError, read_rollback_marker},
-};
+use super::binlog::{BinlogError, BinlogScan};
+use super::live_binlog::LiveBinlog;
+use super::record::{AgentRecordError, read_rollback_marker};
 
 /// The data directory could not be scanned.
 #[derive(Debug, thiserror::Error)]

@@ -15,8 +15,10 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use wire::layout;
 
-use super::{binlog::BinlogScan, durable, on_disk::read_log_index};
-use crate::lock;
+use super::binlog::BinlogScan;
+use super::durable;
+use super::on_disk::read_log_index;
+use crate::util::lock;
 
 /// Change the number whenever a scan of the same bytes gives a different result.
 const FILE_NAME: &str = "binlog-scan-1.json";

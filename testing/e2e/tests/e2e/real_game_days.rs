@@ -261,8 +261,8 @@ fn allow_replication_filters() -> [SourceEdit; 2] {
             "",
         ),
         (
-            "crates/agent/src/agent/mysqld_state.rs",
-            "self.record_replication_filter(filter);",
+            "crates/agent/src/state/mysqld_slot.rs",
+            "self.record_store.record_replication_filter(filter);",
             "drop(filter);",
         ),
     ]

@@ -4,22 +4,14 @@
 //! A former account is locked instead of dropped: it may be the definer of views, triggers,
 //! routines and events, which keep working with a locked definer.
 
-use super::Credentials;
-use crate::sql::accounts::NO_PASSWORD_HISTORY;
+use crate::mysqld::credentials::Credentials;
+use crate::sql::accounts::{CAN_RETAIN_PASSWORD, IS_APP_ACCOUNT, NO_PASSWORD_HISTORY};
 use crate::sql::quote;
 use crate::sql::session::{Session, SqlError, column_text};
 
 const CURRENT: &str = "current";
 const RETIRED: &str = "retired";
 const MARK: &str = "user_attributes->>'$.metadata.katazuke_app'";
-/// SQL condition for the current application account in `mysql.user`.
-pub(crate) const IS_APP_ACCOUNT: &str = "user_attributes->>'$.metadata.katazuke_app'='current'";
-/// SQL condition that an account in `mysql.user` can get a second password without losing a login.
-pub(crate) const CAN_RETAIN_PASSWORD: &str = "authentication_string<>'' \
-     AND user_attributes->'$.additional_password' IS NULL \
-     AND plugin IN ('caching_sha2_password', 'sha256_password', 'mysql_native_password') \
-     AND plugin IN (SELECT plugin_name COLLATE utf8mb3_bin FROM information_schema.plugins \
-     WHERE plugin_status='ACTIVE')";
 
 fn attribute(mark: &str) -> String {
     format!("ATTRIBUTE '{{\"katazuke_app\": \"{mark}\"}}'")

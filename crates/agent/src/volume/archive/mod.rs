@@ -17,12 +17,11 @@ use std::{
 use gtid::{GtidSet, Uuid};
 use wire::{DataDirState, RollbackArchive, RollbackArchiveReason, layout};
 
-pub(crate) use manifest::{list, list_with_files};
-
 use super::binlog::truncation_range::TruncationRange;
 use super::durable;
 use super::on_disk::{VolumeScanError, read_log_index};
 use manifest::{ArchiveLock, MANIFEST_FILE, write_manifest};
+pub(crate) use manifest::{list, list_with_files};
 
 /// A rollback archive could not be written.
 #[derive(Debug, thiserror::Error)]
@@ -82,7 +81,8 @@ pub(crate) fn archive_logs(
     datadir: &Path,
     archive_dir: &Path,
     on_disk: &DataDirState,
-    (metadata, rolled_back): (RollbackMetadata<'_>, &GtidSet),
+    metadata: RollbackMetadata<'_>,
+    rolled_back: &GtidSet,
     logs: LogSelection,
 ) -> Result<(), ArchiveError> {
     let _lock = ArchiveLock::acquire(archive_dir)?;
@@ -115,7 +115,8 @@ pub(crate) fn archive_logs(
 pub(crate) fn archive_binlog_range(
     binlog: &Path,
     archive_dir: &Path,
-    (metadata, range): (RollbackMetadata<'_>, &TruncationRange),
+    metadata: RollbackMetadata<'_>,
+    range: &TruncationRange,
 ) -> Result<(), ArchiveError> {
     let _lock = ArchiveLock::acquire(archive_dir)?;
     let failed = |path: &Path| {

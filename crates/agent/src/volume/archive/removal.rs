@@ -9,14 +9,10 @@ use std::{
 use gtid::GtidSet;
 use wire::RollbackArchive;
 
-use super::{
-    ArchiveError,
-    manifest::{ArchiveLock, read_manifest},
-};
-use crate::volume::{
-    durable,
-    record::{AgentRecordError, read_rollback_marker},
-};
+use super::ArchiveError;
+use super::manifest::{ArchiveLock, read_manifest};
+use crate::volume::durable;
+use crate::volume::record::{AgentRecordError, read_rollback_marker};
 
 /// Temporary name of an archive that is being deleted.
 pub(crate) const DELETING_DIR: &str = "dropped";
@@ -50,7 +46,8 @@ pub(crate) enum ArchiveRemovalError {
 pub(crate) fn remove_archive(
     agent_dir: &Path,
     archive_dir: &Path,
-    (name, gtids): (&str, &GtidSet),
+    name: &str,
+    gtids: &GtidSet,
     older_than: Option<Duration>,
 ) -> Result<Option<RollbackArchive>, ArchiveRemovalError> {
     let _lock = ArchiveLock::acquire(archive_dir)?;

@@ -42,7 +42,8 @@ fn archiving_is_idempotent_and_never_overwrites() {
             &datadir,
             &archive,
             &on_disk,
-            (metadata, &tail),
+            metadata,
+            &tail,
             LogSelection::Relay,
         )
         .unwrap();
@@ -104,9 +105,14 @@ impl ArchiveFixture {
     ) -> Result<Option<RollbackArchive>, String> {
         let gtids = gtids.parse().unwrap();
         let older_than = older_than.map(std::time::Duration::from_secs);
-        let named = (self.archive.name.as_str(), &gtids);
-        removal::remove_archive(self.volume.path(), &self.archive_dir(), named, older_than)
-            .map_err(|error| error.to_string())
+        removal::remove_archive(
+            self.volume.path(),
+            &self.archive_dir(),
+            &self.archive.name,
+            &gtids,
+            older_than,
+        )
+        .map_err(|error| error.to_string())
     }
 
     fn is_listed(&self) -> bool {
@@ -187,7 +193,8 @@ fn deletion_checks_gtids_age_and_rollback_marker() {
     let result = removal::remove_archive(
         kept.volume.path(),
         &kept.archive_dir(),
-        ("../data", &gtids),
+        "../data",
+        &gtids,
         None,
     );
     assert_eq!(result.unwrap(), None);

@@ -109,7 +109,7 @@ impl BinlogTruncator<'_> {
         let binlog = last_binlog(self.datadir)?;
         match step {
             TruncationStep::Archive(range) => {
-                archive_binlog_range(&binlog, self.archive, (self.rollback_metadata(), range))?;
+                archive_binlog_range(&binlog, self.archive, self.rollback_metadata(), range)?;
                 let path = self.datadir.join("auto.cnf");
                 durable::remove_file(&path).map_err(|source| TruncationError::Io {
                     operation: "remove",

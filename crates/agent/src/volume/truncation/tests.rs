@@ -7,14 +7,12 @@ use tempfile::TempDir;
 use wire::{RollbackArchive, RollbackArchiveReason, RollbackMethod, VolumeState};
 
 use super::*;
-use crate::volume::{
-    archive,
-    binlog::BinlogScan,
-    binlog::tests::{event, file, gtid, gtid_set, query},
-    live_binlog::LiveBinlog,
-    on_disk::scan_volume,
-    record::{read_rollback_marker, write_rollback_marker},
-};
+use crate::volume::archive;
+use crate::volume::binlog::BinlogScan;
+use crate::volume::binlog::tests::{event, file, gtid, gtid_set, query};
+use crate::volume::live_binlog::LiveBinlog;
+use crate::volume::on_disk::scan_volume;
+use crate::volume::record::{read_rollback_marker, write_rollback_marker};
 
 const OLD: &str = "11111111-1111-1111-1111-111111111111";
 /// Binlog event type codes.

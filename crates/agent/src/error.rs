@@ -1,0 +1,76 @@
+//! The error of commands, and of the jobs and steps that they share code with.
+
+use std::io;
+
+use wire::{CommandOutcome, RejectionReason};
+
+use crate::sql::session::SqlError;
+use crate::volume::archive::ArchiveError;
+use crate::volume::record::AgentRecordError;
+use crate::volume::truncation::TruncationError;
+
+/// A command was refused or failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CommandError {
+    #[error("{message}")]
+    Refused {
+        refusal: RejectionReason,
+        message: String,
+    },
+    #[error(transparent)]
+    Sql(#[from] SqlError),
+    #[error(transparent)]
+    Record(#[from] AgentRecordError),
+    #[error(transparent)]
+    Archive(#[from] ArchiveError),
+    #[error(transparent)]
+    Trim(#[from] TruncationError),
+    #[error("failed to {operation}: {source}")]
+    Io {
+        operation: &'static str,
+        source: io::Error,
+    },
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl CommandError {
+    pub(crate) fn refused(refusal: RejectionReason, message: impl Into<String>) -> Self {
+        Self::Refused {
+            refusal,
+            message: message.into(),
+        }
+    }
+
+    pub(crate) fn wrong_state(message: impl Into<String>) -> Self {
+        Self::refused(RejectionReason::WrongState, message)
+    }
+
+    pub(crate) fn volume_unavailable() -> Self {
+        Self::wrong_state(
+            "the data volume is locked by another process, or the agent's record.json is unreadable",
+        )
+    }
+
+    pub(crate) fn superseded(seen: u64) -> Self {
+        Self::refused(
+            RejectionReason::Stale,
+            format!("the command was superseded by HA record version {seen}"),
+        )
+    }
+}
+
+impl From<CommandError> for CommandOutcome {
+    fn from(error: CommandError) -> Self {
+        let message = error.to_string();
+        match error {
+            CommandError::Refused { refusal, .. } => Self::Refused { refusal, message },
+            CommandError::Sql(_)
+            | CommandError::Record(_)
+            | CommandError::Archive(_)
+            | CommandError::Trim(_)
+            | CommandError::Io { .. }
+            | CommandError::Failed(_) => Self::Failed { message },
+        }
+    }
+}

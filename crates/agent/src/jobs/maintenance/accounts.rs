@@ -1,0 +1,388 @@
+//! Restores the system accounts after the grant tables were replaced, for example by an
+//! `--all-databases` dump. Sessions keep their static privileges when their account disappears, so
+//! this works over connections that are already established.
+
+use std::{fs, sync::Arc};
+
+use mysql_async::Row;
+use tokio::time::sleep;
+use wire::ServerState;
+
+use super::{CHECK_INTERVAL, IDLE_DELAY, RETRY_INTERVAL};
+use crate::error::CommandError;
+use crate::mysqld::credentials::{Credentials, LoginResult};
+use crate::mysqld::init_file;
+use crate::operations::{CommandSession, is_serving_writes, last_server_state, peer_accounts};
+use crate::options::ADMIN_PASSWORD_FILE;
+use crate::options::Options;
+use crate::sql::accounts::{ADMIN_USER, AGENT_USER, ReplicationAccount, is_replication_account};
+use crate::sql::quote;
+use crate::sql::session::{Session, SqlError, column_text};
+use crate::state::Agent;
+use crate::state::running::RunningMysqld;
+use crate::util::lock;
+use crate::util::schedule::sleep_aligned;
+
+const WARNING: &str = "SystemAccountsDamaged";
+/// Consecutive unsuccessful checks before the warning. An import causes a few.
+const CHECKS_BEFORE_WARNING: u32 = 5;
+/// Re-enabling `super_read_only` waits for the applier's current statement.
+const LAG_MAX_SECONDS: u64 = 1;
+/// Waits up to 1 s for a running applier to finish the transactions received so far.
+const BUSY_APPLIER_QUERY: &str = "SELECT WAIT_FOR_EXECUTED_GTID_SET(received_transaction_set, 1) \
+     AS timed_out FROM performance_schema.replication_connection_status \
+     JOIN performance_schema.replication_applier_status AS applier USING (channel_name) \
+     WHERE channel_name='' AND applier.service_state='ON'";
+const CHECKSUM_QUERY: &str = "CHECKSUM TABLE mysql.user, mysql.global_grants";
+/// Holds for every intact system account.
+const HAS_PRIVILEGES: &str = "repl_slave_priv='Y' AND password_expired='N' AND 2 = \
+     (SELECT COUNT(*) FROM mysql.global_grants AS g WHERE g.user=u.user AND g.host=u.host \
+     AND priv IN ('BACKUP_ADMIN', 'CONNECTION_ADMIN'))";
+
+/// Remembers the password hashes of the agent and the administrator, just after they were set.
+pub(crate) async fn record_baseline(
+    running: &RunningMysqld,
+    session: &mut Session,
+) -> Result<(), SqlError> {
+    let digests = digests(&session.query(&local_accounts_query()).await?);
+    lock(&running.state).local_account_digests = digests;
+    Ok(())
+}
+
+/// Returns statements that insert the missing rows of the system accounts, locked. They must not be
+/// binlogged.
+///
+/// `CREATE USER` cannot do this while other grant tables have rows of the account, and the agent
+/// cannot drop the account that it is using. The instance's own replication account is included,
+/// because the applier stops if the primary deletes a row that the replica lacks.
+pub(crate) fn missing_row_statements(agent: &Agent, peers: &[String]) -> [String; 2] {
+    let own = wire::peer_name(&agent.options.instance, agent.options.generation);
+    let mut remote = agent.replication_accounts(&[peers, &[own]].concat());
+    remote.push(agent.backup_account());
+    let remote = remote.iter().map(|account| ("%", account.user.as_str()));
+    let local = [("localhost", AGENT_USER), ("localhost", ADMIN_USER)];
+    let rows: Vec<String> = remote
+        .chain(local)
+        .map(|(host, user)| format!("({}, 'Y', '', '', '', '')", quote::literals([host, user])))
+        .collect();
+    [
+        format!(
+            "INSERT IGNORE INTO mysql.user (host, user, account_locked, authentication_string, \
+             ssl_cipher, x509_issuer, x509_subject) VALUES {}",
+            rows.join(", ")
+        ),
+        "FLUSH LOCAL PRIVILEGES".to_owned(),
+    ]
+}
+
+fn local_accounts_query() -> String {
+    format!(
+        "SELECT SHA2(authentication_string, 256) AS digest FROM mysql.user AS u \
+         WHERE host='localhost' AND user IN ({}) AND account_locked='N' AND super_priv='Y' \
+         AND {HAS_PRIVILEGES} ORDER BY user",
+        quote::literals([ADMIN_USER, AGENT_USER])
+    )
+}
+
+fn digests(rows: &[Row]) -> Vec<String> {
+    rows.iter()
+        .filter_map(|row| column_text(row, "digest"))
+        .collect()
+}
+
+pub(super) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
+    let mut monitor = AccountMonitor {
+        agent,
+        running,
+        session: Session::lazy(running.login.clone()),
+        checksums: Vec::new(),
+        app_digests: Vec::new(),
+    };
+    let mut failures = 0_u32;
+    let mut changes = agent.published.server_changes();
+    loop {
+        match monitor.check().await {
+            Ok(()) => {
+                failures = 0;
+                agent.notices.set_warning(WARNING, None);
+            }
+            Err(_) if running.child.log.shutdown_has_begun() => {}
+            Err(error) if failures < CHECKS_BEFORE_WARNING => {
+                failures += 1;
+                tracing::debug!(%error, "failed to verify the system accounts; retrying");
+            }
+            Err(error) => {
+                let message = format!(
+                    "The system accounts could not be verified or restored. Administrator logins \
+                     and replication may fail. If no import is running, delete the Pod to \
+                     recreate them. Cause: {error}"
+                );
+                agent.notices.set_warning(WARNING, Some(message));
+                // A failed repair disconnects a replica's clients, whereas waiting costs nothing.
+                if !matches!(error, CommandError::Refused { .. }) {
+                    sleep(RETRY_INTERVAL).await;
+                }
+            }
+        }
+        sleep_aligned(CHECK_INTERVAL).await;
+        if failures == 0 {
+            changes.wait(IDLE_DELAY).await;
+        }
+    }
+}
+
+struct AccountMonitor<'a> {
+    agent: &'a Arc<Agent>,
+    running: &'a RunningMysqld,
+    /// Its queries have no timeout, which would drop a connection that may be irreplaceable.
+    session: Session,
+    /// Checksums of the grant tables at the previous check, if it found damage.
+    checksums: Vec<String>,
+    /// The application account when its login was last checked.
+    app_digests: Vec<String>,
+}
+
+impl AccountMonitor<'_> {
+    async fn check(&mut self) -> Result<(), CommandError> {
+        let peers_intact = self.check_peer_accounts().await?;
+        let local = digests(
+            &self
+                .session
+                .query_without_timeout(&local_accounts_query())
+                .await?,
+        );
+        let local_intact =
+            local.len() == 2 && local == lock(&self.running.state).local_account_digests;
+        if !(peers_intact && local_intact) {
+            self.require_settled_tables().await?;
+            self.restore().await?;
+            self.app_digests.clear();
+        }
+        self.checksums.clear();
+        if is_serving_writes(&self.agent.published, self.running)
+            && let Err(error) = self.check_app_account().await
+        {
+            tracing::debug!(%error, "failed to check the application account; retrying");
+        }
+        Ok(())
+    }
+
+    /// Whether the permitted peers have intact accounts and all others are locked. A game day may
+    /// lock a permitted peer on purpose.
+    async fn check_peer_accounts(&mut self) -> Result<bool, SqlError> {
+        let query = format!(
+            "SELECT user AS user, x509_subject AS subject, account_locked AS locked, \
+             authentication_string='' AND {HAS_PRIVILEGES} AS intact \
+             FROM mysql.user AS u WHERE {}",
+            is_replication_account()
+        );
+        let applied = lock(&self.running.state).peers.clone();
+        let rows = self.session.query_without_timeout(&query).await?;
+        let is_changing = applied.is_none() && self.running.command_session.try_lock().is_err();
+        if is_changing || applied != lock(&self.running.state).peers {
+            return Ok(true);
+        }
+        let peers = applied.or_else(|| Some(self.agent.record_store.get()?.peers));
+        let expected = self.agent.replication_accounts(&peers.unwrap_or_default());
+        let fenced: Vec<String> = rows
+            .iter()
+            .filter(|row| column_text(row, "locked").as_deref() == Some("N"))
+            .filter_map(|row| column_text(row, "user"))
+            .filter(|user| expected.iter().all(|peer| peer.user != *user))
+            .collect();
+        if !fenced.is_empty() {
+            self.report_broken_fence(&fenced).await?;
+            return Ok(false);
+        }
+        Ok(expected
+            .iter()
+            .all(|peer| rows.iter().any(|row| is_intact(row, peer))))
+    }
+
+    /// Stops reporting `users` as fenced. One that has reconnected may have acknowledged commits.
+    async fn report_broken_fence(&mut self, users: &[String]) -> Result<(), SqlError> {
+        let last_applied = {
+            let mut runtime = lock(&self.running.state);
+            runtime.peers = None;
+            runtime.last_applied_peers.clone()
+        };
+        // A peer that a failed change left unlocked was never reported as fenced.
+        let unlocked = self.agent.replication_accounts(&last_applied);
+        let mut users = users.to_vec();
+        users.retain(|user| unlocked.iter().all(|peer| peer.user != *user));
+        if users.is_empty() {
+            return Ok(());
+        }
+        let query = format!(
+            "SELECT 1 FROM performance_schema.threads WHERE processlist_user IN ({}) \
+             AND processlist_command LIKE 'Binlog Dump%'",
+            quote::literals(users)
+        );
+        let is_connected = !self.session.query_without_timeout(&query).await?.is_empty();
+        let serving = lock(&self.running.state).serving;
+        if let Some(serving) = serving.filter(|_| is_connected) {
+            self.agent.record_store.record_ack_violation(serving);
+        }
+        Ok(())
+    }
+
+    /// An account created while a table is being loaded could collide with a row of the dump, which
+    /// would stop the import or the applier.
+    async fn require_settled_tables(&mut self) -> Result<(), CommandError> {
+        let rows = self.session.query_without_timeout(CHECKSUM_QUERY).await?;
+        let checksums = rows.iter().filter_map(|row| column_text(row, "Checksum"));
+        // The checksum of an empty table is 0.
+        let checksums = checksums.filter(|checksum| checksum != "0").collect();
+        let previous = std::mem::replace(&mut self.checksums, checksums);
+        if previous.len() != rows.len() || previous != self.checksums {
+            return Err(CommandError::wrong_state(
+                "the grant tables are empty or still changing",
+            ));
+        }
+        Ok(())
+    }
+
+    /// The lag does not reveal a long statement that has just begun.
+    async fn is_applier_busy(&mut self) -> Result<bool, SqlError> {
+        let rows = self
+            .session
+            .query_without_timeout(BUSY_APPLIER_QUERY)
+            .await?;
+        Ok(rows
+            .iter()
+            .any(|row| column_text(row, "timed_out").as_deref() == Some("1")))
+    }
+
+    async fn restore(&mut self) -> Result<(), CommandError> {
+        let file = self.agent.options.run_dir.join(ADMIN_PASSWORD_FILE);
+        let admin_password = fs::read_to_string(file).map_err(|source| CommandError::Io {
+            operation: "read the administrator's password",
+            source,
+        })?;
+        let record = self.agent.record_store.get();
+        let peers = record.ok_or_else(CommandError::volume_unavailable)?.peers;
+        let mut statements = Vec::from(missing_row_statements(self.agent, &peers));
+        statements.extend(init_file::agent_account_statements(
+            &self.running.login.password,
+        ));
+        statements.extend(self.agent.backup_account().enable_statements());
+        statements.extend(init_file::admin_account_statements(&admin_password));
+        // Waits before taking the command connection, so that fencing is not delayed.
+        let is_applier_busy = self.is_applier_busy().await?;
+        let mut context = CommandSession::acquire(self.agent, self.running).await?;
+        // A writable primary does not change `super_read_only`, and its commits may be stalled
+        // until the replication accounts are restored.
+        let is_writable = lock(&self.running.state).is_open_primary();
+        if !is_writable
+            && (is_applier_busy
+                || last_server_state(&self.agent.published)
+                    .is_none_or(|server| may_block_read_only(&server)))
+        {
+            return Err(CommandError::wrong_state(
+                "the instance must finish its pending transactions first",
+            ));
+        }
+        if context.session.execute("DO 1").await.is_err() {
+            std::mem::swap(&mut *context.session, &mut self.session);
+        }
+        peer_accounts::restore(&mut context, &statements).await?;
+        record_baseline(self.running, &mut context.session).await?;
+        self.agent.notices.record_repair(
+            "SystemAccountsRestored",
+            "Restored the agent, administrator and replication accounts after a change to the \
+             grant tables. Leave the mysql schema out of imported dumps.",
+        );
+        Ok(())
+    }
+
+    /// Checks the application's login when its password or database grants have changed. A missing
+    /// account is checked every time, because it works until the next `FLUSH PRIVILEGES`.
+    async fn check_app_account(&mut self) -> Result<(), CommandError> {
+        let Some(app) = lock(&self.running.state).app.clone() else {
+            return Ok(());
+        };
+        let query = format!(
+            "SELECT SHA2(CONCAT(HEX(authentication_string), db), 256) AS digest \
+             FROM mysql.user JOIN mysql.db USING (user, host) WHERE host='%' AND user={} ORDER BY db",
+            quote::literal(&app.user)
+        );
+        let current = digests(&self.session.query_without_timeout(&query).await?);
+        if current.is_empty() || current != self.app_digests {
+            recheck_login(&self.agent.options, self.running, &app).await?;
+            self.app_digests = current;
+        }
+        Ok(())
+    }
+}
+
+/// Whether re-enabling `super_read_only` could time out. Lag is also unknown on an idle replica
+/// that cannot connect to its source.
+fn may_block_read_only(server: &ServerState) -> bool {
+    server.semi_sync.stalled
+        || server
+            .replication
+            .as_ref()
+            .is_some_and(|replication| match replication.lag_seconds {
+                Some(lag) => lag > LAG_MAX_SECONDS,
+                None => replication.applier && !server.executed.contains(&replication.retrieved),
+            })
+}
+
+fn is_intact(row: &Row, peer: &ReplicationAccount) -> bool {
+    let has = |column, value: &str| column_text(row, column).as_deref() == Some(value);
+    has("user", &peer.user) && has("subject", &peer.subject) && has("intact", "1")
+}
+
+/// Reports the account as not ready if its verified credentials no longer work. The operator then
+/// sends `EnsureApp`.
+async fn recheck_login(
+    options: &Options,
+    running: &RunningMysqld,
+    app: &Credentials,
+) -> Result<(), CommandError> {
+    if let LoginResult::Refused(_) = app.check_login(options).await?
+        && Credentials::read(&options.app_dir)? == *app
+    {
+        let mut runtime = lock(&running.state);
+        runtime.app = None;
+        runtime.rejected_app = None;
+        runtime.app_login_lost = true;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::may_block_read_only;
+
+    #[test]
+    fn repair_waits_for_stalled_commits_and_a_busy_applier() {
+        let uuid = "11111111-1111-1111-1111-111111111111";
+        let position = json!({"file": 1, "offset": 4});
+        for (stalled, applier, lag, retrieved, expected) in [
+            (false, true, Some(1), 9, false),
+            (false, true, Some(2), 9, true),
+            (false, true, None, 9, true),
+            (false, true, None, 5, false),
+            (false, false, None, 9, false),
+            (true, false, None, 5, true),
+        ] {
+            let server = json!({
+                "uuid": uuid, "version": "9.7.4", "executed": format!("{uuid}:1-5"),
+                "read_only": true, "offline": false,
+                "binlog_end": position, "last_binlog_gtids": "",
+                "semi_sync": {"enabled": true, "k": 1, "waiting": 0, "no_tx": 0},
+                "replication": {
+                    "host": "shop-0", "receiver": "Yes", "applier": applier, "lag_seconds": lag,
+                    "retrieved": format!("{uuid}:1-{retrieved}"), "position": position,
+                    "semi_sync_enabled": true, "semi_sync_active": true,
+                },
+            });
+            let mut server: wire::ServerState = serde_json::from_value(server).unwrap();
+            server.semi_sync.stalled = stalled;
+            assert_eq!(may_block_read_only(&server), expected, "{server:?}");
+        }
+    }
+}

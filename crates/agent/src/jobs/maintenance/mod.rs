@@ -1,0 +1,36 @@
+//! Background checks of a running mysqld. Each has its own connection, so a blocked check delays
+//! neither the others nor polling.
+
+pub(crate) mod accounts;
+pub(crate) mod events;
+mod warnings;
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::sleep;
+
+use crate::jobs::standby;
+use crate::state::Agent;
+use crate::state::running::RunningMysqld;
+use crate::util::lock;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The additional delay between checks while the server is idle.
+const IDLE_DELAY: Duration = Duration::from_secs(14);
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+const STARTUP_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Runs until it is dropped, when mysqld exits.
+pub(crate) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
+    while !lock(&running.state).startup_complete {
+        sleep(STARTUP_POLL_INTERVAL).await;
+    }
+    tokio::join!(
+        accounts::run(agent, running),
+        events::run(agent, running),
+        warnings::run(&agent.published, &agent.notices, running),
+        standby::monitor::run(agent, running),
+        standby::preflight::warnings::monitor_source(&agent.options, &agent.notices, running),
+        standby::comparison::run(&agent.options, running),
+    );
+}

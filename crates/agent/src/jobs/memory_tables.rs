@@ -1,0 +1,231 @@
+//! Keeps replication running when MEMORY tables differ between instances.
+//!
+//! A restart or clone empties these tables on one instance, so a later row change stops an applier
+//! (fact 31). The agent skips the received transactions that change only MEMORY tables and restarts
+//! the applier. `replica_exec_mode=IDEMPOTENT` would also hide conflicts in InnoDB tables.
+
+use std::{
+    fs::File,
+    io,
+    path::Path,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use gtid::{Gtid, GtidSet};
+use tokio::time::sleep;
+use wire::{MysqldState, layout};
+
+use crate::error::CommandError;
+use crate::sql::empty_transaction;
+use crate::sql::session::{Session, SqlError, column_text};
+use crate::state::Agent;
+use crate::state::running::RunningMysqld;
+use crate::util::lock;
+use crate::volume::binlog::memory_changes::{MemoryChangeScan, TableNames};
+use crate::volume::on_disk::read_log_index;
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// The interval on an idle server with MEMORY tables. It is shorter than `RECOVERY_TIMEOUT`.
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(3);
+const LIST_INTERVAL: Duration = Duration::from_mins(1);
+/// The pause after an error that skipping does not resolve.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+/// Limits how long commands wait for one batch.
+const BATCH_DURATION: Duration = Duration::from_millis(500);
+/// An applier error is reported after this time even if the check hangs.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(5);
+/// Selects no statistics, which would open the tables and suppress their implicit truncation.
+const TABLES_QUERY: &str = "SELECT table_schema AS db, table_name AS name \
+     FROM information_schema.tables WHERE engine='MEMORY'";
+const FAILED_QUERY: &str = "SELECT GROUP_CONCAT(applying_transaction) AS failed \
+     FROM performance_schema.replication_applier_status_by_worker \
+     WHERE channel_name='' AND last_error_number IN (1032, 1062, 1114)";
+
+/// Runs for the life of the agent, with one connection per mysqld process.
+pub(crate) async fn monitor_memory_tables(agent: Arc<Agent>) {
+    let mut changes = agent.published.server_changes();
+    loop {
+        changes.wait(RETRY_INTERVAL).await;
+        let Some(running) = agent.mysqld_slot.running() else {
+            continue;
+        };
+        if !lock(&running.state).startup_complete {
+            continue;
+        }
+        tokio::select! {
+            _ = running.child.wait() => {}
+            () = monitor_server(&agent, &running) => {}
+        }
+    }
+}
+
+async fn monitor_server(agent: &Agent, running: &RunningMysqld) {
+    let mut monitor = Monitor {
+        agent,
+        tables: TableNames::new(),
+        listed: None,
+    };
+    // An abandoned login would occupy a connection while logins are blocked (fact 7).
+    let Ok(mut session) = Session::open_without_timeout(running.login.clone()).await else {
+        return sleep(RETRY_INTERVAL).await;
+    };
+    let mut changes = agent.published.server_changes();
+    loop {
+        let result = monitor.check(&mut session).await;
+        let recovers = matches!(result, Ok(true)) && !monitor.tables.is_empty();
+        lock(&running.state).applier_recovery.expected_until =
+            recovers.then(|| Instant::now() + RECOVERY_TIMEOUT);
+        match result {
+            Ok(true) if recovers && agent.published.is_active() => sleep(CHECK_INTERVAL).await,
+            Ok(true) => {
+                // An applier error is logged, which causes a poll and counts as a change.
+                let limit = if recovers {
+                    IDLE_CHECK_INTERVAL
+                } else {
+                    LIST_INTERVAL
+                };
+                changes.wait(limit).await;
+            }
+            Ok(false) => sleep(RETRY_INTERVAL).await,
+            Err(error) => {
+                tracing::warn!(%error, "failed to check the replication of MEMORY tables");
+                // Closing the connection resets `gtid_next`.
+                drop(session);
+                return sleep(RETRY_INTERVAL).await;
+            }
+        }
+    }
+}
+
+struct Monitor<'a> {
+    agent: &'a Agent,
+    tables: TableNames,
+    listed: Option<Instant>,
+}
+
+impl Monitor<'_> {
+    /// Returns false if the applier has failed for another reason.
+    async fn check(&mut self, session: &mut Session) -> Result<bool, CommandError> {
+        if self.listed.is_none_or(|at| at.elapsed() >= LIST_INTERVAL) {
+            self.list_tables(session).await?;
+        }
+        let MysqldState::Running { server } = self.agent.published.get().mysqld else {
+            return Ok(true);
+        };
+        let reports_error = server
+            .replication
+            .as_ref()
+            .is_some_and(|replication| replication.applier_error.is_some());
+        if !server.is_replica() || (self.tables.is_empty() && !reports_error) {
+            return Ok(true);
+        }
+        let Some(failure) = read_applier_failure(session).await? else {
+            return Ok(true);
+        };
+        if failure.gtids.is_empty() {
+            return Ok(false);
+        }
+        self.list_tables(session).await?;
+        let input = (
+            self.agent.options.datadir.clone(),
+            self.tables.clone(),
+            failure.clone(),
+        );
+        let scan =
+            tokio::task::spawn_blocking(move || find_memory_changes(&input.0, &input.1, &input.2));
+        let found = scan
+            .await
+            .unwrap_or_else(|error| Err(error.into()))
+            .map_err(|source| CommandError::Io {
+                operation: "scan the relay logs",
+                source,
+            })?;
+        if !found.iter().any(|gtid| failure.gtids.contains_gtid(gtid)) {
+            return Ok(false);
+        }
+        let _guard = self.agent.command_lock.lock().await;
+        // A command may have changed replication during the scan.
+        if read_applier_failure(session).await?.as_ref() == Some(&failure) {
+            let deadline = Instant::now() + BATCH_DURATION;
+            let unapplied = found
+                .iter()
+                .filter(|gtid| !failure.executed.contains_gtid(gtid));
+            for gtid in unapplied.take_while(|_| Instant::now() < deadline) {
+                for statement in empty_transaction(gtid) {
+                    session.execute(&statement).await?;
+                }
+            }
+            session
+                .execute("START REPLICA SQL_THREAD FOR CHANNEL ''")
+                .await?;
+        }
+        Ok(true)
+    }
+
+    async fn list_tables(&mut self, session: &mut Session) -> Result<(), SqlError> {
+        let rows = session.query_without_timeout(TABLES_QUERY).await?;
+        let name = |row| Some((column_text(row, "db")?, column_text(row, "name")?));
+        self.tables = rows.iter().filter_map(name).collect();
+        self.listed = Some(Instant::now());
+        Ok(())
+    }
+}
+
+/// The state of an applier that has stopped with an error.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct ApplierFailure {
+    /// The transactions that met a missing row, a duplicate key or a full table.
+    gtids: GtidSet,
+    executed: GtidSet,
+    /// Everything before this file and offset is applied.
+    relay_log: String,
+    offset: u64,
+}
+
+async fn read_applier_failure(session: &mut Session) -> Result<Option<ApplierFailure>, SqlError> {
+    let rows = session.query("SHOW REPLICA STATUS").await?;
+    let column = |name| {
+        rows.first()
+            .and_then(|row| column_text(row, name))
+            .unwrap_or_default()
+    };
+    if column("Replica_SQL_Running") != "No" || column("Last_SQL_Errno") == "0" {
+        return Ok(None);
+    }
+    Ok(Some(ApplierFailure {
+        gtids: session
+            .query_gtids(FAILED_QUERY, "failed")
+            .await?
+            .unwrap_or_default(),
+        executed: session
+            .query_gtids("SELECT @@global.gtid_executed AS executed", "executed")
+            .await?
+            .unwrap_or_default(),
+        relay_log: column("Relay_Log_File"),
+        offset: column("Relay_Log_Pos").parse().unwrap_or_default(),
+    }))
+}
+
+fn find_memory_changes(
+    datadir: &Path,
+    tables: &TableNames,
+    failure: &ApplierFailure,
+) -> io::Result<Vec<Gtid>> {
+    if tables.is_empty() {
+        return Ok(Vec::new());
+    }
+    let files = read_log_index(datadir, layout::RELAY_LOG_BASENAME).map_err(io::Error::other)?;
+    let mut scan = MemoryChangeScan::new(tables, &failure.executed);
+    let mut offset = failure.offset;
+    for path in files
+        .iter()
+        .skip_while(|path| !path.ends_with(&failure.relay_log))
+    {
+        let flow = scan.scan(File::open(path)?, std::mem::take(&mut offset));
+        if flow.map_err(io::Error::other)?.is_break() {
+            break;
+        }
+    }
+    Ok(scan.found)
+}

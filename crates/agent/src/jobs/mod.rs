@@ -1,0 +1,15 @@
+//! Background tasks. The supervisor starts mysqld and runs the jobs that last as long as that
+//! process; the others last as long as the agent.
+
+pub(crate) mod fsync_latency;
+pub(crate) mod housekeeping;
+pub(crate) mod maintenance;
+pub(crate) mod memory_tables;
+pub(crate) mod peer_client;
+mod poller;
+pub(crate) mod purge;
+pub(crate) mod semisync;
+pub(crate) mod standby;
+pub(crate) mod supervisor;
+mod system_tables;
+mod tls_reload;

@@ -1,0 +1,5 @@
+//! Monitors semi-synchronous replication and protects its durability guarantees.
+
+pub(crate) mod external_replicas;
+pub(crate) mod stall;
+pub(crate) mod unblock;

@@ -1,0 +1,82 @@
+//! The text of a comparison's progress and result.
+
+use compare::{Report, count};
+use wire::{MESSAGE_BYTES_MAX, source::Comparison};
+
+/// The most differences or omissions that the cluster's status names.
+const SUMMARY_ITEMS_MAX: usize = 3;
+
+pub(super) fn progress(report: &Report) -> Comparison {
+    let message = format!(
+        "Compared {} of {} and {}.",
+        report.tables_done,
+        count(report.tables, "table"),
+        count(report.rows, "row")
+    );
+    Comparison::Pending { message }
+}
+
+pub(super) fn interrupted(error: &str) -> Comparison {
+    let message = shorten(format!(
+        "The comparison will continue after an error: {error}"
+    ));
+    Comparison::Pending { message }
+}
+
+/// The result for the cluster's status.
+pub(super) fn summary(report: &Report) -> Comparison {
+    let list = |items: &[String]| {
+        let shown = items.len().min(SUMMARY_ITEMS_MAX);
+        let others = if shown < items.len() {
+            "; and others"
+        } else {
+            ""
+        };
+        format!(" {}{others}.", items[..shown].join("; "))
+    };
+    result(report, shorten(paragraphs(report, list).join(" ")))
+}
+
+/// The result for the command line, with one item on each line.
+pub(super) fn details(report: &Report) -> Comparison {
+    let list = |items: &[String]| format!("\n  {}", items.join("\n  "));
+    result(report, paragraphs(report, list).join("\n"))
+}
+
+fn result(report: &Report, message: String) -> Comparison {
+    if report.differences.is_empty() {
+        Comparison::Equal { message }
+    } else {
+        Comparison::Different { message }
+    }
+}
+
+fn paragraphs(report: &Report, list: impl Fn(&[String]) -> String) -> Vec<String> {
+    let time = jiff::Timestamp::now().strftime("%FT%TZ");
+    let mut paragraphs = vec![match report.differences.as_slice() {
+        [] => format!(
+            "No difference from the source was found at {time}, in {} with {}.",
+            count(report.tables, "table"),
+            count(report.rows, "row")
+        ),
+        differences => format!("Compared with the source at {time}:{}", list(differences)),
+    }];
+    if report.is_full() {
+        paragraphs.push("The comparison stopped early, so more differences may exist.".to_owned());
+    }
+    if report.unsettled > 0 {
+        paragraphs.push(format!(
+            "Rows and definitions that changed too often to be compared: {}.",
+            report.unsettled
+        ));
+    }
+    if !report.omissions.is_empty() {
+        paragraphs.push(format!("Not compared:{}", list(&report.omissions)));
+    }
+    paragraphs
+}
+
+fn shorten(mut message: String) -> String {
+    message.truncate(message.floor_char_boundary(MESSAGE_BYTES_MAX));
+    message
+}

@@ -1,0 +1,265 @@
+//! Compares a standby primary with its source, and publishes the result. It does so when the primary
+//! opens, when the source's history cannot be verified, and on request. A difference stands until a
+//! requested comparison has finished.
+
+mod message;
+mod requests;
+mod stored;
+
+use std::time::Duration;
+
+use compare::{Comparer, Servers};
+use dial::Backoff;
+use mysql_async::OptsBuilder;
+use tokio::time::{Instant, sleep};
+use wire::source::{Comparison, SourceState};
+
+use super::source::Source;
+use crate::options::Options;
+use crate::sql::accounts::{ADMIN_USER, AGENT_USER, is_replication_account};
+use crate::sql::quote;
+use crate::sql::session::{Session, column_text};
+use crate::state::running::RunningMysqld;
+use crate::util::lock;
+use requests::Requests;
+pub(crate) use requests::SOCKET_FILE;
+use stored::StoredResult;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Each change of the published message updates the cluster's status.
+const STATUS_INTERVAL: Duration = Duration::from_secs(30);
+/// The delay after an error doubles within these limits.
+const RETRY_MIN: Duration = Duration::from_secs(1);
+const RETRY_MAX: Duration = Duration::from_mins(1);
+
+/// What a new link reports, so that no promotion precedes the comparison.
+pub(super) fn initial() -> Comparison {
+    let message = "The comparison is waiting for replication from the source.".to_owned();
+    Comparison::Pending { message }
+}
+
+/// Withdraws an `Equal` result at once, so that a promotion waits for another comparison.
+pub(super) fn void(running: &RunningMysqld) {
+    let mut runtime = lock(&running.state);
+    runtime.is_comparison_void = true;
+    if let Some(link) = &mut runtime.source
+        && matches!(link.comparison, Some(Comparison::Equal { .. }))
+    {
+        link.comparison = Some(initial());
+    }
+}
+
+/// Runs until it is dropped, when mysqld exits.
+pub(crate) async fn run(options: &Options, running: &RunningMysqld) {
+    let closed = async || {
+        while lock(&running.state).source.is_some() {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    loop {
+        running.comparison_trigger.notified().await;
+        tokio::select! {
+            () = closed() => {}
+            () = Box::pin(serve(options, running)) => {}
+        }
+    }
+}
+
+/// Does not return.
+async fn serve(options: &Options, running: &RunningMysqld) {
+    let server_uuid = loop {
+        let mut session = Session::lazy(running.login.clone());
+        match session.query("SELECT @@server_uuid AS uuid").await {
+            Ok(rows) => {
+                break rows
+                    .iter()
+                    .filter_map(|it| column_text(it, "uuid"))
+                    .collect();
+            }
+            Err(error) => tracing::warn!(%error, "failed to read server_uuid for the comparison"),
+        }
+        sleep(RETRY_MIN).await;
+    };
+    let stored = StoredResult::read(&options.agent_dir, server_uuid);
+    let mut service = Service {
+        options,
+        running,
+        requests: Requests::listen(&options.run_dir),
+        run: (!stored.is_final).then(Run::new),
+        stored,
+        status: initial(),
+        next_status: Instant::now(),
+    };
+    loop {
+        // A run that has found differences may predate their correction.
+        let is_stale = |run: &Run| !run.comparer.report().differences.is_empty();
+        let is_requested = service.requests.accept() && service.run.as_ref().is_none_or(is_stale);
+        let is_void = std::mem::take(&mut lock(&running.state).is_comparison_void);
+        let is_settled = service.run.is_none() && service.stored.is_different();
+        if is_requested || (is_void && !is_settled) {
+            service.stored.withdraw_equality();
+            service.run = Some(Run::new());
+            (service.status, service.next_status) = (initial(), Instant::now());
+        }
+        service.publish();
+        match service.run.take() {
+            Some(run) if Instant::now() >= run.retry_at => service.advance(run).await,
+            waiting => {
+                service.run = waiting;
+                sleep(POLL_INTERVAL).await;
+            }
+        }
+    }
+}
+
+/// A comparison in progress.
+struct Run {
+    comparer: Comparer,
+    servers: Option<Servers>,
+    retry_at: Instant,
+    backoff: Backoff,
+}
+
+impl Run {
+    fn new() -> Self {
+        // Each server has its own system accounts.
+        let system_users = quote::literals([
+            "mysql.sys",
+            "mysql.session",
+            "mysql.infoschema",
+            AGENT_USER,
+            ADMIN_USER,
+            wire::backup::BACKUP_USER,
+        ]);
+        let accounts = format!(
+            "user NOT IN ({system_users}) AND NOT (user='root' AND host='localhost') AND NOT ({})",
+            is_replication_account()
+        );
+        Self {
+            comparer: Comparer::new(accounts),
+            servers: None,
+            retry_at: Instant::now(),
+            backoff: Backoff::new(RETRY_MIN, RETRY_MAX),
+        }
+    }
+}
+
+struct Service<'a> {
+    options: &'a Options,
+    running: &'a RunningMysqld,
+    requests: Requests,
+    stored: StoredResult,
+    run: Option<Run>,
+    /// What is published until there is a result.
+    status: Comparison,
+    next_status: Instant,
+}
+
+impl Service<'_> {
+    async fn advance(&mut self, mut run: Run) {
+        let progress = match self.step(&mut run).await {
+            Ok(()) if run.comparer.is_finished() => return self.finish(run).await,
+            Ok(()) => {
+                run.backoff.reset();
+                message::progress(run.comparer.report())
+            }
+            Err(Interruption::NotReplicating) => {
+                run.retry_at = Instant::now() + POLL_INTERVAL;
+                initial()
+            }
+            Err(Interruption::Failed(error)) => {
+                tracing::warn!(error, "failed to compare the standby with its source");
+                run.retry_at = Instant::now() + run.backoff.next_delay();
+                self.next_status = Instant::now();
+                message::interrupted(&error)
+            }
+        };
+        self.requests.send_progress(&progress);
+        if progress != self.status && Instant::now() >= self.next_status {
+            (self.status, self.next_status) = (progress, Instant::now() + STATUS_INTERVAL);
+        }
+        // The first difference counts at once, because the rest can take hours.
+        let report = run.comparer.report();
+        if !self.stored.is_different() && !report.differences.is_empty() {
+            self.stored.is_final = false;
+            self.stored.store(message::summary(report));
+        }
+        self.run = Some(run);
+    }
+
+    /// Drops the connections unless it succeeds.
+    async fn step(&self, run: &mut Run) -> Result<(), Interruption> {
+        let servers = run.servers.take();
+        let is_replicating = lock(&self.running.state).source.as_ref().is_some_and(|it| {
+            use SourceState::{CatchingUp, CaughtUp, Following};
+            matches!(it.state, Following | CatchingUp | CaughtUp)
+        });
+        if !is_replicating {
+            return Err(Interruption::NotReplicating);
+        }
+        let mut servers = match servers {
+            Some(servers) => servers,
+            None => self.connect().await?,
+        };
+        let step = run.comparer.step(&mut servers).await;
+        step.map_err(Interruption::failed)?;
+        run.servers = Some(servers);
+        Ok(())
+    }
+
+    async fn connect(&self) -> Result<Servers, Interruption> {
+        let source = Source::read(self.options).map_err(Interruption::failed)?;
+        let login = &self.running.login;
+        let local = OptsBuilder::default()
+            .socket(Some(login.socket.to_string_lossy()))
+            .user(Some(&login.user))
+            .pass(Some(&login.password));
+        let limit = source.config.bytes_per_second();
+        let servers = Servers::connect(source.client_options().into(), local.into(), limit).await;
+        servers.map_err(Interruption::failed)
+    }
+
+    async fn finish(&mut self, run: Run) {
+        let report = run.comparer.report();
+        tracing::info!(
+            tables = report.tables_done,
+            rows = report.rows,
+            differences = report.differences.join("; "),
+            omissions = report.omissions.join("; "),
+            "compared the standby with its source"
+        );
+        self.stored.is_final = true;
+        self.stored.store(message::summary(report));
+        self.publish();
+        self.requests.finish(&message::details(report));
+        if let Some(servers) = run.servers {
+            servers.close().await;
+        }
+    }
+
+    fn publish(&self) {
+        let comparison = self.stored.result.as_ref().unwrap_or(&self.status);
+        let mut runtime = lock(&self.running.state);
+        if runtime.is_comparison_void && matches!(comparison, Comparison::Equal { .. }) {
+            return;
+        }
+        let link = runtime.source.as_mut();
+        if let Some(link) = link.filter(|it| it.comparison.as_ref() != Some(comparison)) {
+            link.comparison = Some(comparison.clone());
+            self.running.poll_trigger.notify_one();
+        }
+    }
+}
+
+/// Why a step was not taken.
+enum Interruption {
+    /// The monitor reports the cause.
+    NotReplicating,
+    Failed(String),
+}
+
+impl Interruption {
+    fn failed(error: impl std::error::Error) -> Self {
+        Self::Failed(error.to_string())
+    }
+}

@@ -1,0 +1,66 @@
+//! The primary of a standby cluster (clustering.md, section 18). It is open like any primary, but
+//! `super_read_only` stays on, and only the applier of the source's channel writes.
+
+pub(crate) mod channel;
+pub(crate) mod comparison;
+mod history;
+mod logical_copy;
+pub(crate) mod monitor;
+pub(crate) mod preflight;
+pub(crate) mod seed;
+pub(crate) mod source;
+mod source_accounts;
+mod source_state;
+
+use wire::source::SourceLink;
+
+use crate::error::CommandError;
+use crate::operations::CommandSession;
+use crate::sql::session::{Session, SqlError, column_text};
+use crate::util::lock;
+
+/// Lets the monitor start replication. The scheduler is suspended, because a privileged event could
+/// write while `allow_account_changes` is in effect.
+pub(crate) async fn enter(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
+    let query = "SELECT @@global.event_scheduler AS scheduler";
+    let rows = context.session.query(query).await?;
+    if rows
+        .iter()
+        .any(|row| column_text(row, "scheduler").as_deref() == Some("ON"))
+    {
+        lock(&context.running.state).is_scheduler_suspended = true;
+        let statement = "SET GLOBAL event_scheduler=OFF";
+        context.session.execute(statement).await?;
+    }
+    let mut runtime = lock(&context.running.state);
+    runtime.source.get_or_insert_with(|| SourceLink {
+        comparison: Some(comparison::initial()),
+        ..SourceLink::default()
+    });
+    context.running.comparison_trigger.notify_one();
+    Ok(())
+}
+
+/// Undoes [`enter`] after a promotion. Refused until the received transactions are applied, unless
+/// the applier has stopped.
+pub(crate) async fn leave(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
+    if lock(&context.running.state).source.is_some() {
+        channel::drain(context).await?;
+        channel::remove(context).await?;
+        lock(&context.running.state).source = None;
+    }
+    if lock(&context.running.state).is_scheduler_suspended {
+        let statement = "SET GLOBAL event_scheduler=ON";
+        context.session.execute(statement).await?;
+        lock(&context.running.state).is_scheduler_suspended = false;
+    }
+    Ok(())
+}
+
+/// Turns on `super_read_only`, waiting only briefly for the applier.
+pub(crate) async fn reject_writes(session: &mut Session) -> Result<(), SqlError> {
+    session.execute("SET SESSION lock_wait_timeout=1").await?;
+    let result = session.execute("SET GLOBAL super_read_only=ON").await;
+    session.execute("SET SESSION lock_wait_timeout=5").await?;
+    result
+}

@@ -1,0 +1,425 @@
+//! Keeps an open standby primary replicating from its source, and publishes how the two compare.
+
+use std::{sync::Arc, time::Duration};
+
+use gtid::{GtidSet, Uuid};
+use katazuke_core::{
+    observed::{SourceState, Upstream},
+    replication::{
+        source_history::{SourceHistory, Witness},
+        source_state::{Sample, SourceTracker},
+    },
+};
+use tokio::time::{Instant, sleep};
+
+use super::channel::{self, ChannelStatus};
+use super::preflight::{SourceFacts, Target, history_obstacle};
+use super::source::{Source, SourceSession};
+use super::{comparison, history, source_state};
+use crate::error::CommandError;
+use crate::operations::CommandSession;
+use crate::operations::replication::stop_receiver;
+use crate::sql::session::{Session, SqlError, column_text};
+use crate::state::Agent;
+use crate::state::running::RunningMysqld;
+use crate::util::lock;
+
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
+/// After a failure. Too many failed connections would make the source block this host.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+/// The interval between attempts to start replication or to restore `super_read_only`.
+const REPAIR_INTERVAL: Duration = Duration::from_secs(10);
+/// The stored witness is needed only once the local binary log has been purged.
+const SAVE_INTERVAL: Duration = Duration::from_mins(1);
+
+const LOCAL_QUERY: &str = "SELECT @@global.gtid_executed AS executed, @@global.version AS version, \
+     @@global.lower_case_table_names AS lower_case, @@global.super_read_only AS read_only";
+
+/// Runs until it is dropped, when mysqld exits.
+pub(crate) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
+    let started = Instant::now();
+    loop {
+        running.standby_opened.notified().await;
+        let mut monitor = SourceMonitor {
+            agent,
+            running,
+            started,
+            local: Session::lazy(running.login.clone()),
+            connection: None,
+            configured: None,
+            history: None,
+            unsaved_since: None,
+            obstacles: None,
+            next_start: started,
+            next_protection: started,
+        };
+        while lock(&running.state).source.is_some() {
+            let delay = monitor.check().await;
+            sleep(delay).await;
+        }
+    }
+}
+
+/// An unbroken series of connections to one server. Each is opened before the last one is closed,
+/// so the server cannot have restarted.
+struct SourceConnection {
+    source: Source,
+    session: SourceSession,
+    opened_at: Instant,
+    identity: String,
+    uuid: Uuid,
+    /// The server's history contains the standby's, and replication from it was started.
+    is_verified: bool,
+    /// The history was checked, and the receiver has not run since. A check loads the source.
+    is_checked: bool,
+    tracker: SourceTracker,
+}
+
+impl SourceConnection {
+    async fn open(source: Source) -> Result<Self, CommandError> {
+        let mut session = source.connect().await?;
+        Ok(Self {
+            identity: source_state::query_identity(&mut session).await?,
+            uuid: source_state::query_gtids(&mut session).await?.uuid,
+            source,
+            session,
+            opened_at: Instant::now(),
+            is_verified: false,
+            is_checked: false,
+            tracker: SourceTracker::default(),
+        })
+    }
+
+    async fn is_alive(&mut self) -> bool {
+        self.session.query("SELECT 1").await.is_ok()
+    }
+}
+
+/// What the standby primary reported.
+struct LocalState {
+    target: Target,
+    executed: GtidSet,
+    is_read_only: bool,
+    channel: Option<ChannelStatus>,
+    last_queued: Option<Witness>,
+}
+
+impl LocalState {
+    fn received(&self) -> GtidSet {
+        let retrieved = self.channel.as_ref().map(|it| &it.retrieved);
+        self.executed.union(retrieved.unwrap_or(&self.executed))
+    }
+}
+
+struct SourceMonitor<'a> {
+    agent: &'a Arc<Agent>,
+    running: &'a RunningMysqld,
+    started: Instant,
+    local: Session,
+    connection: Option<SourceConnection>,
+    /// The settings with which the channel was created.
+    configured: Option<Source>,
+    /// `None` until it has been read from the volume.
+    history: Option<SourceHistory>,
+    unsaved_since: Option<Instant>,
+    /// Why the last attempt did not start replication.
+    obstacles: Option<String>,
+    next_start: Instant,
+    next_protection: Instant,
+}
+
+impl SourceMonitor<'_> {
+    /// Returns the delay until the next check.
+    async fn check(&mut self) -> Duration {
+        let local = match self.read_local_state().await {
+            Ok(local) => local,
+            Err(error) => {
+                tracing::warn!(%error, "failed to read the state of the standby primary");
+                self.publish(SourceState::Connecting, None, None);
+                return RETRY_INTERVAL;
+            }
+        };
+        if !local.is_read_only && Instant::now() >= self.next_protection {
+            self.restore_read_only().await;
+        }
+        let lag = local.channel.as_ref().and_then(|it| it.lag_seconds);
+        let (state, upstream, lag, delay) = match self.compare(local).await {
+            Ok((state, upstream)) => (state, upstream, lag, SAMPLE_INTERVAL),
+            Err(error) => (
+                SourceState::Unreachable(error.to_string()),
+                None,
+                None,
+                RETRY_INTERVAL,
+            ),
+        };
+        self.publish(state, upstream, lag);
+        if self
+            .unsaved_since
+            .is_some_and(|it| it.elapsed() >= SAVE_INTERVAL)
+            && let Err(error) = self.save_history().await
+        {
+            tracing::warn!(%error, "failed to store the source's last transaction");
+        }
+        delay
+    }
+
+    async fn read_local_state(&mut self) -> Result<LocalState, SqlError> {
+        let rows = self.local.query(LOCAL_QUERY).await?;
+        let text = |name| {
+            rows.first()
+                .and_then(|row| column_text(row, name))
+                .unwrap_or_default()
+        };
+        Ok(LocalState {
+            target: Target {
+                version: text("version"),
+                lower_case_table_names: text("lower_case"),
+            },
+            executed: text("executed").parse().unwrap_or_default(),
+            is_read_only: text("read_only") == "1",
+            channel: ChannelStatus::query(&mut self.local).await?,
+            last_queued: channel::last_queued(&mut self.local).await?,
+        })
+    }
+
+    /// Returns a connection to the server to which the address leads.
+    async fn connect(&mut self) -> Result<SourceConnection, CommandError> {
+        let source = Source::read(&self.agent.options)?;
+        let new = match self.connection.take().filter(|it| it.source == source) {
+            None => SourceConnection::open(source).await?,
+            Some(old) if !old.tracker.needs_new_connection(old.opened_at.elapsed()) => {
+                return Ok(old);
+            }
+            Some(mut old) => match SourceConnection::open(source).await {
+                Ok(new) if new.identity == old.identity && old.is_alive().await => {
+                    (old.session, old.opened_at) = (new.session, new.opened_at);
+                    return Ok(old);
+                }
+                Ok(new) => new,
+                Err(error) if old.is_alive().await => {
+                    self.connection = Some(old);
+                    return Err(CommandError::Failed(format!(
+                        "{error}. The server still responds on an existing connection. If \
+                         spec.source.host is a Service that excludes a read-only primary, set it \
+                         to the DNS name of the primary's Pod"
+                    )));
+                }
+                Err(error) => return Err(error),
+            },
+        };
+        self.next_start = Instant::now();
+        Ok(new)
+    }
+
+    /// An error means that the source could not be queried, and drops the connection.
+    async fn compare(
+        &mut self,
+        local: LocalState,
+    ) -> Result<(SourceState, Option<Upstream>), CommandError> {
+        if self.history.is_none() {
+            self.history = Some(history::load(&self.agent.options)?);
+        }
+        let mut connection = self.connect().await?;
+        let channel = local.channel.as_ref();
+        let is_following = channel.is_some_and(|it| it.is_active(connection.uuid));
+        let needs_start = !(connection.is_verified && is_following);
+        if !needs_start {
+            self.obstacles = None;
+        } else if Instant::now() >= self.next_start {
+            self.obstacles = self.start_replication(&mut connection, &local).await?;
+            self.next_start = Instant::now() + REPAIR_INTERVAL;
+        }
+        let result = if let (Some(cause), None) = (&self.obstacles, channel) {
+            // The account may lack the privileges for a sample.
+            (SourceState::Stopped(cause.clone()), None)
+        } else {
+            let last_queued = local.last_queued.clone();
+            let sample = self.take_sample(&mut connection.session, local).await?;
+            // The connection outlasted the transaction, which therefore came from the same history.
+            if !needs_start
+                && last_queued.is_some()
+                && let Some(history) = self.history.as_mut().filter(|it| it.newest != last_queued)
+            {
+                history.newest = last_queued;
+                self.unsaved_since.get_or_insert_with(Instant::now);
+            }
+            let state = connection.tracker.classify(&sample, self.obstacles.clone());
+            (state, sample.upstream)
+        };
+        self.connection = Some(connection);
+        Ok(result)
+    }
+
+    async fn take_sample(
+        &self,
+        session: &mut SourceSession,
+        local: LocalState,
+    ) -> Result<Sample, CommandError> {
+        let is_source_read_only = source_state::is_read_only(session).await?;
+        let source = source_state::query_gtids(session).await?;
+        let upstream = if is_source_read_only {
+            source_state::query_upstream(session).await?
+        } else {
+            None
+        };
+        Ok(Sample {
+            at: self.started.elapsed(),
+            executed: local.executed,
+            channel: local.channel.map(ChannelStatus::into_sample),
+            is_source_read_only,
+            upstream,
+            source,
+        })
+    }
+
+    /// Returns the obstacles if replication was not started.
+    async fn start_replication(
+        &mut self,
+        connection: &mut SourceConnection,
+        local: &LocalState,
+    ) -> Result<Option<String>, CommandError> {
+        let channel = local.channel.as_ref();
+        let is_receiving = connection.is_verified
+            && channel.is_some_and(|it| it.receiver == "Yes" && it.source == Some(connection.uuid));
+        connection.is_verified = false;
+        self.withdraw_caught_up();
+        let session = &mut connection.session;
+        let facts = SourceFacts::query(session).await?;
+        let mut obstacles = facts.obstacles(&local.target, &[]);
+        if facts.variable("gtid_mode") == "ON" {
+            let purged = session.query_gtids("gtid_purged").await?;
+            let executed = session.query_gtids("gtid_executed").await?;
+            let received = self.read_local_state().await?.received();
+            let obstacle = history_obstacle(&received, &executed, &purged);
+            if obstacles.is_empty() && !is_receiving && !connection.is_checked {
+                let verified = self.verify_history(connection).await;
+                connection.is_checked = verified.is_ok();
+                obstacles.extend(verified.err().map(|error| error.to_string()));
+            }
+            obstacles.extend(obstacle);
+        }
+        if obstacles.is_empty() && self.rolled_back().is_none() {
+            connection.is_checked = false;
+            match self.start_channel(&connection.source, local).await {
+                Ok(()) => connection.is_verified = true,
+                Err(error) => obstacles.push(error.to_string()),
+            }
+        }
+        Ok((!obstacles.is_empty()).then(|| obstacles.join(" ")))
+    }
+
+    /// Stops the receiver, which may be attached to another server, and verifies the source (sb-4).
+    /// The relay log is kept, because it may be the last copy of its transactions.
+    async fn verify_history(
+        &mut self,
+        connection: &mut SourceConnection,
+    ) -> Result<(), CommandError> {
+        {
+            let mut context = CommandSession::acquire(self.agent, self.running).await?;
+            if lock(&self.running.state).source.is_some() {
+                stop_receiver(&mut context).await?;
+            }
+        }
+        let local = self.read_local_state().await?;
+        let options = &self.agent.options;
+        let received = local.received();
+        let known = self.history.get_or_insert_default();
+        let before = known.clone();
+        let verified = history::verify(
+            options,
+            &connection.source,
+            &mut connection.session,
+            known,
+            &received,
+            local.last_queued,
+        )
+        .await;
+        if !matches!(verified, Ok(true)) {
+            comparison::void(self.running);
+        }
+        verified?;
+        if *known != before || self.unsaved_since.is_some() {
+            self.save_history().await?;
+        }
+        Ok(())
+    }
+
+    async fn save_history(&mut self) -> Result<(), CommandError> {
+        self.unsaved_since = Some(Instant::now());
+        if let Some(known) = &self.history {
+            history::save(&self.agent.options, known).await?;
+        }
+        self.unsaved_since = None;
+        Ok(())
+    }
+
+    fn rolled_back(&self) -> Option<&GtidSet> {
+        let history = self.history.as_ref();
+        history
+            .map(|it| &it.rolled_back)
+            .filter(|it| !it.is_empty())
+    }
+
+    /// Holds the command connection, so that a freeze or promotion cannot intervene.
+    async fn start_channel(
+        &mut self,
+        source: &Source,
+        local: &LocalState,
+    ) -> Result<(), CommandError> {
+        let mut context = CommandSession::acquire(self.agent, self.running).await?;
+        let is_open = lock(&self.running.state).source.is_some();
+        if !is_open || !self.agent.published.is_standby() {
+            return Ok(());
+        }
+        if local.channel.is_none() || self.configured.as_ref() != Some(source) {
+            self.configured = None;
+            channel::remove(&mut context).await?;
+            channel::create(&mut context.session, source).await?;
+            self.configured = Some(source.clone());
+        }
+        tracing::info!(
+            source = source.config.host,
+            "starting replication from the source"
+        );
+        Ok(channel::start(&mut context.session, source).await?)
+    }
+
+    async fn restore_read_only(&mut self) {
+        let mut session = self.running.command_session.lock().await;
+        if lock(&self.running.state).source.is_some()
+            && let Err(error) = super::reject_writes(&mut session).await
+        {
+            tracing::warn!(%error, "failed to restore super_read_only on the standby primary");
+            self.next_protection = Instant::now() + REPAIR_INTERVAL;
+        }
+    }
+
+    /// A verification takes time, during which the last state must not permit a promotion.
+    fn withdraw_caught_up(&self) {
+        let state = lock(&self.running.state)
+            .source
+            .as_ref()
+            .map(|it| it.state.clone());
+        if state == Some(wire::source::SourceState::CaughtUp) {
+            self.publish(SourceState::Connecting, None, None);
+        }
+    }
+
+    /// A rollback of the source takes precedence, also while it is unreachable.
+    fn publish(&self, state: SourceState, upstream: Option<Upstream>, lag_seconds: Option<u64>) {
+        let rolled_back = self.rolled_back().cloned();
+        let reported = (
+            source_state::convert_state(rolled_back.map_or(state, SourceState::Diverged)),
+            upstream.map(source_state::convert_upstream),
+            lag_seconds.map_or(0, source_state::round_lag),
+        );
+        let mut runtime = lock(&self.running.state);
+        runtime.source_lag_seconds = lag_seconds;
+        if let Some(link) = &mut runtime.source
+            && (link.state.clone(), link.upstream.clone(), link.lag_seconds) != reported
+        {
+            (link.state, link.upstream, link.lag_seconds) = reported;
+            self.running.poll_trigger.notify_one();
+        }
+    }
+}

@@ -1,0 +1,269 @@
+//! Finds the tables and programs that the standby could not store or run. It reads no table rows.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use wire::source::SeedMethod;
+
+use super::SourceFacts;
+use super::report::{Finding, Report};
+use super::standby::{Extensions, Standby};
+use crate::sql::catalog::Catalog;
+use crate::sql::session::SqlError;
+use crate::sql::{quote, upgrade_check};
+
+const USER_TABLES: &str = "FROM information_schema.tables WHERE table_type='BASE TABLE' \
+     AND table_schema NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema')";
+/// The errors of `SHOW CREATE TABLE` for a dropped database or table, and for a missing privilege.
+const UNREADABLE: [u16; 4] = [1049, 1146, 1044, 1142];
+/// MySQL's own systems are 0 and those of EPSG.
+const CUSTOM_SYSTEMS_QUERY: &str = "SELECT srs_id \
+     FROM information_schema.st_spatial_reference_systems WHERE srs_id<>0 \
+     AND NOT (organization<=>'EPSG' AND organization_coordsys_id<=>srs_id \
+     AND (srs_id<=32767 OR srs_id BETWEEN 60000000 AND 69999999)) ORDER BY 1";
+const PREFIX_PARTITIONS_QUERY: &str = "SELECT DISTINCT CONCAT(table_schema, '.', table_name) \
+     FROM information_schema.partitions JOIN information_schema.statistics \
+     USING (table_schema, table_name) WHERE partition_method LIKE '%KEY' AND non_unique=0 \
+     AND sub_part IS NOT NULL AND IF(IFNULL(partition_expression, '')='', index_name='PRIMARY', \
+     LOCATE(CONCAT('`', column_name, '`'), partition_expression))";
+const FLOAT_COUNTERS_QUERY: &str = "SELECT CONCAT(table_schema, '.', table_name) \
+     FROM information_schema.columns \
+     WHERE data_type IN ('float', 'double') AND extra LIKE '%auto_increment%'";
+const RESERVED_SINCE_8_0: [&str; 5] = ["intersect", "manual", "parallel", "qualify", "tablesample"];
+
+/// Why an object cannot be migrated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Defect {
+    Engine,
+    Encryption,
+    DataDirectory,
+    CompressedColumn,
+    Parser,
+    ReferenceSystem,
+    LoadableFunction,
+    UnclearMembers,
+    FloatCounter,
+    PrefixPartition,
+    ReservedWord,
+}
+
+impl Defect {
+    /// The reason, the problem and the advice.
+    const fn text(self) -> [&'static str; 3] {
+        match self {
+            Self::Engine => [
+                "NonInnodbTables",
+                "Tables do not use InnoDB",
+                "They cannot be copied consistently. Convert them with ALTER TABLE ... ENGINE=InnoDB.",
+            ],
+            Self::Encryption => [
+                "EncryptedTables",
+                "Tables or databases are encrypted",
+                "This cluster has no keyring. Alter them with ENCRYPTION='N', and use encrypted \
+                 volumes.",
+            ],
+            Self::DataDirectory => [
+                "ExternalTables",
+                "Tables have a DATA DIRECTORY",
+                "This cluster stores tables only on its volume. Copy their rows into tables \
+                 without that clause.",
+            ],
+            Self::CompressedColumn => [
+                "CompressedColumns",
+                "Tables have Percona Server's compressed columns",
+                "MySQL cannot read them. Alter the columns with COLUMN_FORMAT DEFAULT.",
+            ],
+            Self::Parser => [
+                "FullTextParserMissing",
+                "Tables use a full-text parser that this cluster lacks",
+                "They could not be created. Add its library to plugin_load_add in spec.config, or \
+                 drop the index.",
+            ],
+            Self::ReferenceSystem => [
+                "ReferenceSystemMissing",
+                "Tables use a user-defined spatial reference system",
+                "A logical copy could not create them. Use a clone, or remove the SRID attribute \
+                 of their columns.",
+            ],
+            Self::LoadableFunction => [
+                "LoadableFunctionMissing",
+                "Views call a loadable function",
+                "A logical copy could not create them. Use a clone and an image with the \
+                 function's library, or drop the views.",
+            ],
+            Self::UnclearMembers => [
+                "RequirementNotMet",
+                "Tables have ENUM or SET members that MySQL may not print exactly",
+                "A logical copy reads them through a temporary table. Grant CREATE TEMPORARY \
+                 TABLES ON *.* to the source account.",
+            ],
+            Self::FloatCounter => [
+                "UnsupportedDefinitions",
+                "Tables have AUTO_INCREMENT on a FLOAT or DOUBLE column",
+                "MySQL 8.4 rejects that. Change the column to an integer type.",
+            ],
+            Self::PrefixPartition => [
+                "UnsupportedDefinitions",
+                "Tables are partitioned by KEY on a column with an index prefix",
+                "MySQL 8.4 rejects that. Partition them by the other columns.",
+            ],
+            Self::ReservedWord => [
+                "UnsupportedDefinitions",
+                "Programs use reserved words of MySQL 8.4 as unquoted names",
+                "They could not be created. Recreate them with the names in backticks.",
+            ],
+        }
+    }
+}
+
+/// What a table may refer to, but the standby lacks.
+#[derive(Debug, Default)]
+pub(super) struct Missing {
+    pub(super) plugins: Vec<String>,
+    pub(super) reference_systems: Vec<String>,
+}
+
+/// Examines the result of `SHOW CREATE TABLE`, in which all names are quoted.
+pub(super) fn table_defects(definition: &str, missing: &Missing) -> BTreeSet<Defect> {
+    let tokens: Vec<&str> = dump::tokenize(definition.as_bytes(), "")
+        .into_iter()
+        .map(str::from_utf8)
+        .map(Result::unwrap_or_default)
+        .collect();
+    let is_in = |names: &[String], name: &str| names.iter().any(|it| it == name.trim_matches('`'));
+    let defects = (0..tokens.len()).filter_map(|index| match tokens[index..] {
+        ["ENCRYPTION", "=", "'Y'" | "'y'" | "'KEYRING'", ..] => Some(Defect::Encryption),
+        ["DATA", "DIRECTORY", ..] => Some(Defect::DataDirectory),
+        ["COLUMN_FORMAT", "COMPRESSED", ..] => Some(Defect::CompressedColumn),
+        ["WITH", "PARSER", name, ..] if is_in(&missing.plugins, name) => Some(Defect::Parser),
+        ["SRID", id, ..] if is_in(&missing.reference_systems, id) => Some(Defect::ReferenceSystem),
+        _ => None,
+    });
+    defects.collect()
+}
+
+/// Returns the size of the source's InnoDB tables.
+pub(super) async fn query_bytes(source: &mut impl Catalog) -> Result<u64, SqlError> {
+    let query = format!("SELECT SUM(data_length + index_length) {USER_TABLES} AND engine='InnoDB'");
+    Ok(source.names(&query).await?.concat().parse().unwrap_or(0))
+}
+
+/// The sorted names of the objects with each defect.
+#[derive(Default)]
+struct Defects(BTreeMap<Defect, BTreeSet<String>>);
+
+impl Defects {
+    fn add(&mut self, defect: Defect, names: impl IntoIterator<Item = String>) {
+        self.0.entry(defect).or_default().extend(names);
+    }
+
+    async fn scan_tables(
+        &mut self,
+        source: &mut impl Catalog,
+        missing: &Missing,
+    ) -> Result<(), SqlError> {
+        let query = format!("SELECT table_schema, table_name, engine {USER_TABLES}");
+        for [database, table, engine] in source.texts(&query).await? {
+            let name = format!("{database}.{table}");
+            if engine != "InnoDB" {
+                self.add(Defect::Engine, [name]);
+                continue;
+            }
+            let [database, table] = [database, table].map(|it| quote::identifier(&it));
+            let statement = format!("SHOW CREATE TABLE {database}.{table}");
+            let rows = match source.texts(&statement).await {
+                Err(error) if error.code().is_some_and(|it| UNREADABLE.contains(&it)) => continue,
+                rows => rows?,
+            };
+            for [_, definition] in rows {
+                for defect in table_defects(&definition, missing) {
+                    self.add(defect, [name.clone()]);
+                }
+            }
+        }
+        let query = "SELECT schema_name FROM information_schema.schemata \
+             WHERE default_encryption='YES'";
+        self.add(Defect::Encryption, source.names(query).await?);
+        Ok(())
+    }
+}
+
+/// Lists the obstacles in the source's schema, given the extensions of the source and the standby.
+pub(super) async fn check(
+    source: &mut impl Catalog,
+    facts: &SourceFacts,
+    standby: &Standby,
+    theirs: &Extensions,
+    ours: &Extensions,
+    report: &mut Report,
+) -> Result<(), SqlError> {
+    let plugins = theirs
+        .plugins
+        .iter()
+        .filter(|(name, file)| !file.is_empty() && !ours.has_plugin(name, theirs));
+    let missing = Missing {
+        plugins: plugins.map(|(name, _)| name.clone()).collect(),
+        reference_systems: match report.method {
+            Some(SeedMethod::Logical) => source.names(CUSTOM_SYSTEMS_QUERY).await?,
+            Some(SeedMethod::Clone) | None => Vec::new(),
+        },
+    };
+    let mut defects = Defects::default();
+    defects.scan_tables(source, &missing).await?;
+    for function in theirs.functions.difference(&ours.functions) {
+        let query = format!(
+            "SELECT CONCAT(table_schema, '.', table_name), view_definition \
+             FROM information_schema.views WHERE LOCATE(LOWER({}), LOWER(view_definition))",
+            quote::literal(function)
+        );
+        for [name, definition] in source.texts(&query).await? {
+            let tokens = dump::tokenize(definition.as_bytes(), "");
+            let is_call = |pair: &[&[u8]]| {
+                pair[0].eq_ignore_ascii_case(function.as_bytes()) && pair[1] == b"("
+            };
+            let name = tokens.windows(2).any(is_call).then_some(name);
+            defects.add(Defect::LoadableFunction, name);
+        }
+    }
+    if report.method == Some(SeedMethod::Logical)
+        && !facts.privileges.contains("CREATE TEMPORARY TABLES")
+    {
+        let query = format!(
+            "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.columns \
+             WHERE {} AND (table_schema, table_name) IN (SELECT table_schema, table_name \
+             {USER_TABLES})",
+            copy::HAS_UNCLEAR_MEMBERS
+        );
+        defects.add(Defect::UnclearMembers, source.names(&query).await?);
+    }
+    if facts.version() < (8, 4, 0) {
+        let counters = source.names(FLOAT_COUNTERS_QUERY).await?;
+        defects.add(Defect::FloatCounter, counters);
+        let partitioned = source.names(PREFIX_PARTITIONS_QUERY).await?;
+        defects.add(Defect::PrefixPartition, partitioned);
+        // INTERSECT is an operator since 8.0.31.
+        let words = &RESERVED_SINCE_8_0[usize::from(facts.version() >= (8, 0, 31))..];
+        let programs = upgrade_check::find_unquoted_names(source, words).await?;
+        defects.add(Defect::ReservedWord, programs);
+    }
+    for (defect, names) in defects.0 {
+        let [reason, problem, advice] = defect.text();
+        let finding = Finding::naming(reason, problem, Vec::from_iter(names), advice);
+        report.obstacles.extend(finding);
+    }
+    report.warnings.extend(Finding::naming(
+        "SourceReferenceSystemsNotCopied",
+        "A logical copy omits user-defined spatial reference systems",
+        missing.reference_systems,
+        "Spatial functions fail on values with these SRIDs. Create the systems again after the \
+         promotion.",
+    ));
+    if facts.version().0 == 8 && standby.version().0 > 8 {
+        let findings = upgrade_check::check_definitions(source, &standby.file).await?;
+        for (cause, names, action) in findings.into_actions() {
+            let advice = format!("They would not work on MySQL {}. {action}", standby.version);
+            let finding = Finding::naming("UnsupportedDefinitions", cause, names, &advice);
+            report.obstacles.extend(finding);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,190 @@
+//! The connection to a standby's source. Only read-only statements are sent.
+
+use std::{fs, io, path::PathBuf, time::Duration};
+
+use gtid::GtidSet;
+use mysql_async::{Conn, OptsBuilder, Row, SslOpts, prelude::Queryable};
+use tokio::time::timeout;
+use wire::source::{SOURCE_CA_FILE, SOURCE_CONFIG_FILE, SourceConfig, SourceTls};
+
+use crate::error::CommandError;
+use crate::options::Options;
+use crate::sql::catalog::{self, Catalog};
+use crate::sql::session::{SqlError, column_text};
+
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+/// mysql_async skips the host name check only if the error's text contains `NotValidForName`. The
+/// text that rustls produces has the expected name instead. rustls checks the name last, and MySQL
+/// ignores the name that a client sends.
+const UNVERIFIED_HOST_NAME: &str = "NotValidForName.invalid";
+const SESSION_SETTINGS: &str = "SET SESSION autocommit=1, SESSION sql_mode='', \
+     SESSION sql_select_limit=18446744073709551615, NAMES utf8mb4";
+
+/// The source's connection settings, as the operator mounted them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Source {
+    pub(crate) config: SourceConfig,
+    /// The CA file, if the TLS mode verifies the certificate.
+    pub(crate) ca: Option<PathBuf>,
+}
+
+impl Source {
+    pub(crate) fn read(options: &Options) -> Result<Self, CommandError> {
+        let config: SourceConfig = match fs::read(options.tls_path(SOURCE_CONFIG_FILE)) {
+            // The parser's message could quote the password.
+            Ok(json) => serde_json::from_slice(&json)
+                .map_err(|_| CommandError::Failed(format!("{SOURCE_CONFIG_FILE} is invalid")))?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                return Err(CommandError::Failed(
+                    "the source's connection settings have not reached the Pod yet".to_owned(),
+                ));
+            }
+            Err(source) => {
+                let operation = "read the source's connection settings";
+                return Err(CommandError::Io { operation, source });
+            }
+        };
+        let ca = is_verified(config.tls).then(|| options.tls_path(SOURCE_CA_FILE));
+        Ok(Self { config, ca })
+    }
+
+    /// The address, login and TLS mode, without session settings.
+    pub(crate) fn client_options(&self) -> OptsBuilder {
+        let roots = self.ca.iter().map(|path| path.clone().into()).collect();
+        self.options_with(SslOpts::default().with_root_certs(roots))
+    }
+
+    fn options_with(&self, roots: SslOpts) -> OptsBuilder {
+        let config = &self.config;
+        let skips_name = config.tls == SourceTls::VerifyCa;
+        let tls = roots
+            .with_disable_built_in_roots(is_verified(config.tls))
+            .with_danger_accept_invalid_certs(!is_verified(config.tls))
+            .with_danger_skip_domain_validation(skips_name)
+            .with_danger_tls_hostname_override(skips_name.then_some(UNVERIFIED_HOST_NAME));
+        OptsBuilder::default()
+            .ip_or_hostname(config.host.clone())
+            .tcp_port(config.port)
+            .user(Some(&config.user))
+            .pass(Some(&config.password))
+            .prefer_socket(false)
+            .ssl_opts((config.tls != SourceTls::Disabled).then_some(tls))
+    }
+
+    pub(crate) async fn connect(&self) -> Result<SourceSession, CommandError> {
+        self.open(self.client_options()).await
+    }
+
+    /// Connects with CA certificates that are not in a file.
+    pub(crate) async fn connect_trusting(
+        &self,
+        pem: Vec<u8>,
+    ) -> Result<SourceSession, CommandError> {
+        let roots = SslOpts::default().with_root_certs(vec![pem.into()]);
+        self.open(self.options_with(roots)).await
+    }
+
+    async fn open(&self, options: OptsBuilder) -> Result<SourceSession, CommandError> {
+        let options = options.init(vec![SESSION_SETTINGS]);
+        let name = format!("{:?}", self.config);
+        match with_timeout("connect to", &name, QUERY_TIMEOUT, Conn::new(options)).await {
+            Ok(conn) => Ok(SourceSession { conn, name }),
+            // The driver passes on rustls's error only as text.
+            Err(error) if error.to_string().contains("certificate not valid for name") => {
+                Err(CommandError::Failed(format!(
+                    "{error}. Use a host name that the certificate lists, or the TLS mode VerifyCA"
+                )))
+            }
+            Err(error) => Err(error),
+        }
+    }
+}
+
+const fn is_verified(tls: SourceTls) -> bool {
+    matches!(tls, SourceTls::VerifyCa | SourceTls::VerifyIdentity)
+}
+
+/// An open connection. It must be dropped after an error.
+pub(crate) struct SourceSession {
+    conn: Conn,
+    name: String,
+}
+
+impl Catalog for SourceSession {
+    async fn rows(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {
+        let bound = catalog::QUERY_TIMEOUT;
+        let result = timeout(bound, self.conn.query(statement)).await;
+        let statement = statement.to_owned();
+        match result {
+            Ok(rows) => rows.map_err(|source| SqlError::Statement { statement, source }),
+            Err(_) => Err(SqlError::Timeout { statement, bound }),
+        }
+    }
+}
+
+impl SourceSession {
+    /// Logs out, so that the source does not report an aborted connection.
+    pub(crate) async fn close(self) {
+        if let Ok(Err(error)) = timeout(QUERY_TIMEOUT, self.conn.disconnect()).await {
+            tracing::debug!(%error, "failed to disconnect from the source");
+        }
+    }
+
+    pub(crate) async fn query(&mut self, statement: &str) -> Result<Vec<Row>, CommandError> {
+        self.query_with_timeout(statement, QUERY_TIMEOUT).await
+    }
+
+    pub(crate) async fn query_with_timeout(
+        &mut self,
+        statement: &str,
+        bound: Duration,
+    ) -> Result<Vec<Row>, CommandError> {
+        with_timeout("query", &self.name, bound, self.conn.query(statement)).await
+    }
+
+    /// Returns the first column of each row.
+    pub(crate) async fn query_texts(
+        &mut self,
+        statement: &str,
+    ) -> Result<Vec<String>, CommandError> {
+        Ok(first_columns(&self.query(statement).await?))
+    }
+
+    /// Reads `gtid_executed` or `gtid_purged`.
+    pub(crate) async fn query_gtids(&mut self, variable: &str) -> Result<GtidSet, CommandError> {
+        let rows = self
+            .query(&format!("SELECT @@global.{variable} AS gtids"))
+            .await?;
+        let text = rows.first().and_then(|row| column_text(row, "gtids"));
+        let gtids = text.and_then(|text| text.parse().ok());
+        gtids.ok_or_else(|| CommandError::Failed(format!("{} has no valid {variable}", self.name)))
+    }
+}
+
+pub(crate) fn first_columns(rows: &[Row]) -> Vec<String> {
+    rows.iter().filter_map(|row| row.get_opt(0)?.ok()).collect()
+}
+
+async fn with_timeout<T>(
+    verb: &str,
+    name: &str,
+    bound: Duration,
+    request: impl Future<Output = Result<T, mysql_async::Error>>,
+) -> Result<T, CommandError> {
+    let cause = match timeout(bound, request).await {
+        Ok(Ok(value)) => return Ok(value),
+        Ok(Err(mysql_async::Error::Server(error))) => error.to_string(),
+        Ok(Err(error)) => root_cause(&error),
+        Err(_) => format!("no response within {} s", bound.as_secs()),
+    };
+    Err(CommandError::Failed(format!(
+        "failed to {verb} {name}: {cause}"
+    )))
+}
+
+fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
+    match error.downcast_ref::<io::Error>().map(io::Error::kind) {
+        Some(io::ErrorKind::UnexpectedEof) => "the source closed the connection".to_owned(),
+        Some(_) | None => error.source().map_or_else(|| error.to_string(), root_cause),
+    }
+}

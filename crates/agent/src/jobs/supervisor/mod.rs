@@ -1,0 +1,355 @@
+//! Starts mysqld on the data directory and monitors it until it exits. There is no automatic
+//! restart: after an exit, the instance waits at the start gate.
+
+mod out_of_memory;
+mod server_config;
+mod truncation;
+
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use nix::sys::signal::Signal;
+use tokio::time::sleep;
+use wire::{MysqldExit, MysqldState, RecordRevision};
+
+use crate::error::CommandError;
+use crate::jobs::maintenance::accounts::missing_row_statements;
+use crate::jobs::poller::{self, Poller};
+use crate::jobs::semisync::external_replicas;
+use crate::jobs::{maintenance, standby};
+use crate::mysqld::child::ChildExitStatus;
+use crate::mysqld::{init_file, settings};
+use crate::operations::loss_detection;
+use crate::options::ADMIN_PASSWORD_FILE;
+use crate::sql::accounts::{self, AGENT_USER, generate_password};
+use crate::sql::session::{Login, Session, SqlError, column_text};
+use crate::state::Agent;
+use crate::state::record_store::RecordStore;
+use crate::state::running::RunningMysqld;
+use crate::util::lock;
+use crate::volume::live_binlog::LiveBinlog;
+use out_of_memory::OomKillCount;
+use server_config::ServerConfig;
+
+const CONNECT_RETRY_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Starts mysqld. The caller must have checked the preconditions under `revision`.
+pub(crate) fn start_mysqld(
+    agent: &Arc<Agent>,
+    revision: RecordRevision,
+) -> Result<(), CommandError> {
+    let version = revision.version;
+    let _guard = lock(&agent.mysqld_slot.start_lock);
+    let record = agent
+        .record_store
+        .get()
+        .ok_or_else(CommandError::volume_unavailable)?;
+    if record.seen.version != version {
+        return Err(CommandError::superseded(record.seen.version));
+    }
+    let login = Login {
+        socket: agent.options.socket(),
+        user: AGENT_USER.to_owned(),
+        password: generate_password(),
+    };
+    let missing_rows = missing_row_statements(agent, &record.peers);
+    let peers = agent.replication_accounts(&record.peers);
+    let mut statements = init_file::account_statements(&missing_rows, &login.password, &peers);
+    statements.extend(agent.backup_account().enable_statements());
+    let administrator = generate_password();
+    statements.extend(init_file::admin_account_statements(&administrator));
+    let file = agent.options.run_dir.join("init.sql");
+    let written = init_file::write(&file, &statements).and_then(|()| {
+        let file = agent.options.run_dir.join(ADMIN_PASSWORD_FILE);
+        init_file::write_secret(&file, &administrator)
+    });
+    written.map_err(|source| CommandError::Io {
+        operation: "write the init file",
+        source,
+    })?;
+    let oom_kills = OomKillCount::read(&agent.options);
+    let config = ServerConfig::prepare(&agent.options).map_err(|source| CommandError::Io {
+        operation: "prepare my.cnf",
+        source,
+    })?;
+    let child = agent
+        .children
+        .spawn_server(
+            &login.socket,
+            &mut settings::server_command(&agent.options, record.acknowledge, &file),
+        )
+        .map_err(|source| CommandError::Io {
+            operation: "start mysqld",
+            source,
+        })?;
+    tracing::info!(pid = child.pid(), version, "mysqld started");
+    let running = Arc::new(RunningMysqld::new(child, login, record.peers));
+    *lock(&running.binlog) = LiveBinlog::from_volume(&agent.published.get().volume)
+        .with_checkpoint(&agent.options.datadir, &agent.options.agent_dir);
+    agent.mysqld_slot.set_running(Some(Arc::clone(&running)));
+    agent
+        .published
+        .publish(|state| state.mysqld = MysqldState::Starting);
+    tokio::spawn(supervise(Arc::clone(agent), running, config, oom_kills));
+    Ok(())
+}
+
+async fn supervise(
+    agent: Arc<Agent>,
+    running: Arc<RunningMysqld>,
+    config: ServerConfig,
+    oom_kills: OomKillCount,
+) {
+    let exit_status = tokio::select! {
+        exit_status = running.child.wait() => exit_status,
+        () = poll_with_reconnect(&agent, &running, &config) => running.child.wait().await,
+        () = poller::follow_error_log(&agent.published, &running) => running.child.wait().await,
+        () = config.follow_mounted_file(&agent, &running) => running.child.wait().await,
+        () = out_of_memory::expire_warning(&agent.notices) => running.child.wait().await,
+        () = maintenance::run(&agent, &running) => running.child.wait().await,
+        () = watch_for_shutdown(&agent.record_store, &running) => running.child.wait().await,
+    };
+    let oom_kill = oom_kills.report_kill(&agent.options, &agent.notices, exit_status);
+    handle_exit(&agent, &running, &config, exit_status, oom_kill).await;
+}
+
+/// Marks the epoch as not strict as soon as a shutdown begins. An interrupted shutdown leaves no
+/// Stop event, but may already have confirmed waiting commits.
+async fn watch_for_shutdown(record_store: &RecordStore, running: &RunningMysqld) {
+    running.child.log.wait_for_shutdown_start().await;
+    if let Some(serving) = lock(&running.state).serving {
+        record_store.record_ack_violation(serving);
+    }
+}
+
+/// Rescans the volume and publishes the exit.
+async fn handle_exit(
+    agent: &Arc<Agent>,
+    running: &RunningMysqld,
+    config: &ServerConfig,
+    exit_status: ChildExitStatus,
+    oom_kill: Option<String>,
+) {
+    let ChildExitStatus { code, signal } = exit_status;
+    let (startup_complete, serving) = {
+        let runtime = lock(&running.state);
+        (runtime.startup_complete, runtime.serving)
+    };
+    let failed_starts = if startup_complete {
+        0
+    } else {
+        agent
+            .mysqld_slot
+            .failed_starts
+            .fetch_add(1, Ordering::Relaxed)
+            + 1
+    };
+    running.child.log.read_to_end().await;
+    // Even an interrupted shutdown confirms waiting commits (fact 5).
+    let shut_down = code == Some(0) || running.child.log.shutdown_has_begun();
+    if let Some(serving) = serving.filter(|_| shut_down) {
+        agent.record_store.record_ack_violation(serving);
+    }
+    // A shutdown or a fence during startup says nothing about the configuration.
+    let was_signaled = [Signal::SIGKILL, Signal::SIGTERM]
+        .iter()
+        .any(|it| signal == Some(*it as i32));
+    let was_stopped = running.child.is_shutdown_requested() || (was_signaled && oom_kill.is_none());
+    let message = oom_kill.or_else(|| running.child.log.last_error());
+    if !startup_complete && !was_stopped {
+        let cause = message.clone().unwrap_or_else(|| exit_status.to_string());
+        if let Err(error) = config.selected.record_failure(&agent.options, cause) {
+            tracing::warn!(%error, "failed to record that mysqld did not start with this my.cnf");
+        }
+    }
+    let exit = MysqldExit {
+        code,
+        signal,
+        message,
+        failed_starts,
+    };
+    tracing::info!(
+        exit_code = code,
+        signal,
+        last_error = exit.message,
+        failed_starts,
+        "mysqld exited"
+    );
+    let reader = Arc::clone(agent);
+    let scanned = std::mem::take(&mut *lock(&running.binlog));
+    let known = scanned.clone();
+    if let Err(error) =
+        tokio::task::spawn_blocking(move || reader.volume_status.refresh(&known)).await
+    {
+        tracing::error!(%error, "failed to scan the volume after mysqld exited");
+    }
+    agent.mysqld_slot.set_running(None);
+    agent.published.publish(|state| {
+        state.mysqld = MysqldState::Gated {
+            last_exit: Some(exit),
+        }
+    });
+    drop(agent.volume_status.spawn_scan_checkpoint(scanned));
+}
+
+/// Polls mysqld indefinitely, reconnecting as needed.
+async fn poll_with_reconnect(
+    agent: &Arc<Agent>,
+    running: &Arc<RunningMysqld>,
+    config: &ServerConfig,
+) {
+    loop {
+        let session = connect_with_retry(running).await;
+        if let Err(error) = complete_startup(agent, running, config).await {
+            tracing::warn!(%error, "mysqld startup checks failed; retrying");
+            sleep(CONNECT_RETRY_INTERVAL).await;
+            continue;
+        }
+        let error = Poller::new(agent, running, session).run().await;
+        tracing::warn!(%error, "failed to poll mysqld; reconnecting");
+    }
+}
+
+async fn connect_with_retry(running: &RunningMysqld) -> Session {
+    loop {
+        match Session::open(running.login.clone()).await {
+            Ok(session) => return session,
+            Err(error) => tracing::debug!(%error, "mysqld is not accepting connections yet"),
+        }
+        sleep(CONNECT_RETRY_INTERVAL).await;
+    }
+}
+
+/// Enough for eight replicas, their clones and the agent.
+const RESERVED_CONNECTIONS: u64 = 16;
+
+/// Computes a `max_user_connections` that leaves connections for replicas and the agent.
+///
+/// A client that times out on a commit leaves its session waiting. Retries could use up all
+/// connections and lock out the semi-sync replicas that would end the wait; mysqld itself reserves
+/// only one. A `limit` of zero means unlimited. A lower user-defined limit is kept.
+fn max_user_connections(connections: u64, limit: u64) -> u64 {
+    let max = connections - RESERVED_CONNECTIONS.min(connections / 2);
+    match limit {
+        0 => max.max(1),
+        limit => limit.min(max.max(1)),
+    }
+}
+
+/// Caps the configured `max_user_connections`, or the current one if that is invalid.
+pub(super) async fn reserve_connections(
+    session: &mut Session,
+    configured: Option<u64>,
+) -> Result<(), SqlError> {
+    let statement = "SELECT @@GLOBAL.max_connections AS most, @@GLOBAL.max_user_connections AS one";
+    let rows = session.query(statement).await?;
+    let number = |name| {
+        rows.first()
+            .and_then(|row| column_text(row, name)?.parse().ok())
+    };
+    let (Some(max), Some(limit)) = (number("most"), configured.or(number("one"))) else {
+        return Err(SqlError::UnexpectedResult {
+            statement: statement.to_owned(),
+            detail: "the connection limits are not numeric".to_owned(),
+        });
+    };
+    let limit = max_user_connections(max, limit);
+    session
+        .execute(&format!("SET GLOBAL max_user_connections={limit}"))
+        .await
+}
+
+/// Runs once per start, before the server state is published.
+async fn complete_startup(
+    agent: &Arc<Agent>,
+    running: &RunningMysqld,
+    config: &ServerConfig,
+) -> Result<(), SqlError> {
+    if lock(&running.state).startup_complete {
+        return Ok(());
+    }
+    let mut session = running.command_session.lock().await;
+    session.execute("DO 1").await?;
+    // Detect lost transactions before recording or publishing anything.
+    loss_detection::check_loss_at_startup(&agent.published, &agent.record_store, &mut session)
+        .await?;
+    truncation::verify_truncation(&agent.options, &agent.published, running, &mut session).await?;
+    if agent.record_store.get().is_some_and(|record| record.cloned) {
+        // A clone copies the donor's replication settings but not its relay logs.
+        session.execute("RESET REPLICA ALL").await?;
+        // This must be persisted before continuing. Otherwise the next start would reset relay logs
+        // that hold acknowledged transactions.
+        let amended = agent.record_store.update(|record| record.cloned = false);
+        amended.map_err(|error| SqlError::UnexpectedResult {
+            statement: "RESET REPLICA ALL".to_owned(),
+            detail: error.to_string(),
+        })?;
+    }
+    standby::channel::remove_stopped(&mut session).await?;
+    persist_purged_gtids(&agent.record_store, &mut session).await?;
+    lock(&running.state).locked_external_accounts =
+        external_replicas::locked_accounts(&mut session).await?;
+    config
+        .complete_startup(agent, running, &mut session)
+        .await?;
+    maintenance::accounts::record_baseline(running, &mut session).await?;
+    // Verify the accounts, because mysqld starts even if an init file statement fails.
+    let accounts = agent.replication_accounts(&running.initial_peers);
+    if accounts::unlocked_accounts_match(&mut session, &accounts).await? {
+        lock(&running.state).peers = Some(running.initial_peers.clone());
+    } else {
+        tracing::warn!("unlocked replication accounts do not match the init file");
+    }
+    drop(session);
+    let file = agent.options.run_dir.join("init.sql");
+    if let Err(error) = std::fs::remove_file(&file) {
+        tracing::debug!(%error, "failed to remove the init file");
+    }
+    if let Err(error) = config.selected.record_success(&agent.options) {
+        tracing::warn!(%error, "failed to save the working my.cnf");
+    }
+    lock(&running.state).startup_complete = true;
+    agent.mysqld_slot.reset_failed_starts();
+    Ok(())
+}
+
+/// Persists `gtid_purged`, which cannot always be derived from the binlogs once mysqld stops.
+async fn persist_purged_gtids(
+    record_store: &RecordStore,
+    session: &mut Session,
+) -> Result<(), SqlError> {
+    let statement = "SELECT @@global.gtid_purged AS purged";
+    let purged = session
+        .query_gtids(statement, "purged")
+        .await?
+        .unwrap_or_default();
+    let known = record_store
+        .get()
+        .is_some_and(|record| record.unlogged.contains(&purged));
+    if known {
+        return Ok(());
+    }
+    let remembered = record_store.update(|record| record.unlogged = record.unlogged.union(&purged));
+    remembered
+        .map(drop)
+        .map_err(|error| SqlError::UnexpectedResult {
+            statement: statement.to_owned(),
+            detail: error.to_string(),
+        })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reserves_connections_and_keeps_lower_limit() {
+        assert_eq!(max_user_connections(151, 0), 135);
+        assert_eq!(max_user_connections(151, 20), 20);
+        assert_eq!(max_user_connections(151, 151), 135);
+        assert_eq!(max_user_connections(10, 0), 5);
+        assert_eq!(max_user_connections(1, 0), 1);
+    }
+}

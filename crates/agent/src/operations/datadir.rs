@@ -1,0 +1,69 @@
+//! Prepares a data directory under a temporary name, then fsyncs and renames it, so that a partial
+//! directory is never used.
+
+use std::fs;
+
+use crate::error::CommandError;
+use crate::mysqld::{my_cnf, settings};
+use crate::options::Options;
+use crate::state::Agent;
+use crate::volume::durable;
+use crate::volume::on_disk::write_new_server_uuid;
+
+/// Assigns a new server UUID to a complete directory and makes it the data directory.
+pub(crate) fn install_datadir(
+    options: &Options,
+    from: &std::path::Path,
+) -> Result<(), CommandError> {
+    let io = |operation| move |source| CommandError::Io { operation, source };
+    write_new_server_uuid(from).map_err(io("write auto.cnf"))?;
+    durable::sync_tree(from).map_err(io("fsync the new data directory"))?;
+    // The image or a user may have created an empty directory there.
+    match fs::remove_dir(&options.datadir) {
+        Ok(()) => {}
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+        Err(source) => return Err(io("remove the empty data directory")(source)),
+    }
+    durable::rename(from, &options.datadir).map_err(io("rename the new data directory"))
+}
+
+/// Creates the pre-initialized directory if needed. This takes seconds and every empty volume needs
+/// one. It holds no user data, so it can be created without waiting for a command.
+pub(crate) async fn ensure_preinitialized_dir(agent: &Agent) -> Result<(), CommandError> {
+    let mut preinitialized = agent.preinitialized.lock().await;
+    let io = |operation| move |source| CommandError::Io { operation, source };
+    let path = agent.options.temporary_cnf_path();
+    let inherited = my_cnf::read_selected(&agent.options).map_err(io("read my.cnf"))?;
+    let text = server::temporary::render(&inherited);
+    if *preinitialized && fs::read_to_string(&path).is_ok_and(|used| used == text) {
+        return Ok(());
+    }
+    *preinitialized = false;
+    fs::write(path, text).map_err(io("write the option file for initialization"))?;
+    let directory = agent.options.preinitialized_dir();
+    durable::remove_directory(&directory).map_err(io("remove an incomplete data directory"))?;
+    fs::create_dir_all(&agent.options.agent_dir).map_err(io("create the agent directory"))?;
+    let started = std::time::Instant::now();
+    let mut command = settings::initialize_command(&agent.options, &directory);
+    let child = agent
+        .children
+        .spawn(&mut command)
+        .map_err(io("start mysqld --initialize-insecure"))?;
+    let exit_status = child.wait().await;
+    if exit_status.code != Some(0) {
+        child.log.read_to_end().await;
+        let reason = child
+            .log
+            .last_error()
+            .unwrap_or_else(|| "no error was logged".to_owned());
+        return Err(CommandError::Failed(format!(
+            "mysqld --initialize-insecure failed ({exit_status}): {reason}"
+        )));
+    }
+    tracing::info!(
+        milliseconds = started.elapsed().as_millis(),
+        "initialized an empty data directory"
+    );
+    *preinitialized = true;
+    Ok(())
+}

@@ -1,0 +1,125 @@
+//! Steps that change mysqld or its data directory, for both commands and jobs.
+
+pub(crate) mod clone;
+pub(crate) mod datadir;
+pub(crate) mod drift;
+pub(crate) mod loss_detection;
+pub(crate) mod peer_accounts;
+pub(crate) mod replication;
+
+use std::sync::Arc;
+
+use tokio::sync::MutexGuard;
+use wire::{MysqldState, RecordRevision, ServerState};
+
+use crate::error::CommandError;
+use crate::sql::observe::{QueryTimeout, observe};
+use crate::sql::session::{Session, SqlError};
+use crate::state::Agent;
+use crate::state::mysqld_slot::MysqldSlot;
+use crate::state::published::PublishedState;
+use crate::state::record_store::RecordStore;
+use crate::state::running::RunningMysqld;
+use crate::util::lock;
+
+/// Must be called before deleting relay logs or data.
+pub(crate) fn renew_incarnation(record_store: &RecordStore) -> Result<(), CommandError> {
+    record_store
+        .renew_incarnation()
+        .map_err(|source| CommandError::Io {
+            operation: "renew the incarnation",
+            source,
+        })
+}
+
+/// Exclusive use of the command connection to a running mysqld.
+pub(crate) struct CommandSession<'a> {
+    pub(crate) agent: &'a Arc<Agent>,
+    pub(crate) running: &'a RunningMysqld,
+    pub(crate) session: MutexGuard<'a, Session>,
+}
+
+impl<'a> CommandSession<'a> {
+    /// Locks the command connection. Refused until mysqld has finished starting.
+    pub(crate) async fn acquire(
+        agent: &'a Arc<Agent>,
+        running: &'a RunningMysqld,
+    ) -> Result<Self, CommandError> {
+        if !lock(&running.state).startup_complete {
+            return Err(CommandError::wrong_state("mysqld is still starting"));
+        }
+        Ok(Self {
+            agent,
+            running,
+            session: running.command_session.lock().await,
+        })
+    }
+
+    /// Locks the command connection. Refused if a newer version arrived while waiting.
+    pub(crate) async fn acquire_for_version(
+        stamp: RecordRevision,
+        agent: &'a Arc<Agent>,
+        running: &'a RunningMysqld,
+    ) -> Result<Self, CommandError> {
+        let context = Self::acquire(agent, running).await?;
+        let record = agent
+            .record_store
+            .get()
+            .ok_or_else(CommandError::volume_unavailable)?;
+        if stamp.version < record.seen.version {
+            return Err(CommandError::superseded(record.seen.version));
+        }
+        Ok(context)
+    }
+
+    /// Queries mysqld and publishes its state.
+    pub(crate) async fn observe(&mut self) -> Result<ServerState, SqlError> {
+        let poll_start = self.agent.mysqld_slot.begin_observation(self.running);
+        let datadir = &self.agent.options.datadir;
+        let observation = observe(
+            &mut self.session,
+            QueryTimeout::Standard,
+            poll_start,
+            datadir,
+            &self.running.binlog,
+        )
+        .await?;
+        let mut server = observation.server.clone();
+        loss_detection::check_loss_since_last_poll(
+            &self.agent.published,
+            &self.agent.record_store,
+            &mut self.session,
+            QueryTimeout::Standard,
+            &server,
+        )
+        .await?;
+        self.agent
+            .mysqld_slot
+            .publish_observation(self.running, observation);
+        server.read_only &= lock(&self.running.state).read_only;
+        Ok(server)
+    }
+}
+
+pub(crate) fn require_running(
+    mysqld_slot: &MysqldSlot,
+) -> Result<Arc<RunningMysqld>, CommandError> {
+    mysqld_slot
+        .running()
+        .ok_or_else(|| CommandError::wrong_state("mysqld is not running"))
+}
+
+pub(crate) fn last_server_state(published: &PublishedState) -> Option<Box<ServerState>> {
+    match published.get().mysqld {
+        MysqldState::Running { server } => Some(server),
+        MysqldState::Starting | MysqldState::Gated { .. } => None,
+    }
+}
+
+/// Whether this is a primary whose promotion has finished and whose commits complete.
+pub(crate) fn is_serving_writes(published: &PublishedState, running: &RunningMysqld) -> bool {
+    let is_writable = lock(&running.state).is_writable_primary();
+    is_writable
+        && last_server_state(published)
+            .is_some_and(|server| !server.read_only && !server.offline && !server.semi_sync.stalled)
+}

@@ -1,0 +1,72 @@
+//! Stops the replication threads of all channels.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use crate::error::CommandError;
+use crate::operations::CommandSession;
+use crate::sql::accounts::kill_connection;
+use crate::sql::session::column_text;
+
+const APPLIER_STOP_TIMEOUT: Duration = Duration::from_secs(4);
+const COORDINATOR_QUERY: &str = "SELECT processlist_id AS id FROM performance_schema.threads \
+     WHERE name='thread/sql/replica_sql' AND processlist_id IS NOT NULL";
+
+/// `STOP REPLICA IO_THREAD` takes 4 to 25 ms (decision 0002), but 2.0 s if the receiver is
+/// connecting to a frozen source, because the first signal is lost.
+const RECEIVER_STOP_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// Stops the receivers of all channels and waits for `Replica_IO_Running: No`.
+pub(crate) async fn stop_receiver(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
+    context
+        .session
+        .execute_with_timeout("STOP REPLICA IO_THREAD", RECEIVER_STOP_TIMEOUT)
+        .await?;
+    let deadline = Instant::now() + RECEIVER_STOP_TIMEOUT;
+    loop {
+        if is_stopped_on_all_channels(context, "Replica_IO_Running").await? {
+            context.observe().await?;
+            return Ok(());
+        }
+        if Instant::now() >= deadline {
+            return Err(CommandError::Failed(
+                "the replication receiver did not stop".to_owned(),
+            ));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Kills the coordinator threads until `Replica_SQL_Running` is `No`.
+pub(crate) async fn stop_applier(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
+    let deadline = Instant::now() + APPLIER_STOP_TIMEOUT;
+    loop {
+        if is_stopped_on_all_channels(context, "Replica_SQL_Running").await? {
+            context.observe().await?;
+            return Ok(());
+        }
+        if Instant::now() >= deadline {
+            return Err(CommandError::Failed(
+                "the replication applier did not stop".to_owned(),
+            ));
+        }
+        let threads = context.session.query(COORDINATOR_QUERY).await?;
+        for id in threads.iter().filter_map(|row| column_text(row, "id")) {
+            kill_connection(&mut context.session, &id).await?;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// The published state covers only the first channel, but a user may have added others.
+pub(crate) async fn is_stopped_on_all_channels(
+    context: &mut CommandSession<'_>,
+    thread_column: &str,
+) -> Result<bool, CommandError> {
+    let channels = context.session.query("SHOW REPLICA STATUS").await?;
+    Ok(channels
+        .iter()
+        .all(|row| column_text(row, thread_column).as_deref() == Some("No")))
+}

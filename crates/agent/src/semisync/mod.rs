@@ -1,7 +1,0 @@
-//! Monitors semi-synchronous replication and protects its durability guarantees.
-
-pub(crate) mod external_replicas;
-pub(crate) mod loss_detection;
-pub(crate) mod stall;
-pub(crate) mod strictness;
-pub(crate) mod unblock;

@@ -1,0 +1,242 @@
+//! Finds the accounts, plugins and schema objects that an upgrade to MySQL 9.7 would break.
+//!
+//! The check reads no table rows. It searches the data dictionary for suspicious words on one
+//! connection, and then examines the exact definitions of the few objects that contain them.
+
+mod breakage;
+mod definition;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mysql_async::Row;
+use server::option_file::OptionFile;
+
+use crate::sql::catalog::{Catalog, QUERY_TIMEOUT};
+use crate::sql::quote;
+use crate::sql::session::{Session, SqlError, column_text};
+use breakage::{Breakage, Findings};
+use definition::{Definition, Hashing, ObjectKind, Schema};
+
+/// The release series that the rules describe.
+pub(crate) const TARGET: &str = "9.7";
+/// The errors of `SHOW CREATE` for a dropped database, table, routine, trigger or event.
+const DROPPED: [u16; 5] = [1049, 1146, 1305, 1360, 1539];
+const HASHING_COMPONENT: &str = "component_classic_hashing";
+const REMOVED_PLUGIN: &str = "version_token";
+
+/// Accounts that are locked, or whose plugin is disabled, cannot log in today either. They remain
+/// usable as definers and roles.
+const NATIVE_ACCOUNTS_QUERY: &str = "SELECT CONCAT(QUOTE(user), '@', QUOTE(host)) AS name \
+     FROM mysql.user WHERE plugin = 'mysql_native_password' AND account_locked = 'N' AND EXISTS (\
+     SELECT 1 FROM information_schema.plugins \
+     WHERE plugin_name = 'mysql_native_password' AND plugin_status = 'ACTIVE')";
+
+/// Queries for `db`, `name`, `kind`, and the `text` that may contain a suspicious word.
+const TEXT_QUERIES: [&str; 8] = [
+    "SELECT table_schema db, table_name name, 'TABLE' kind, \
+     IF(generation_expression <> '', generation_expression, column_default) text \
+     FROM information_schema.columns WHERE extra LIKE '%GENERATED%'",
+    "SELECT table_schema db, table_name name, 'TABLE' kind, expression text \
+     FROM information_schema.statistics",
+    "SELECT table_schema db, table_name name, 'TABLE' kind, check_clause text \
+     FROM information_schema.check_constraints JOIN information_schema.table_constraints \
+     USING (constraint_schema, constraint_name) WHERE constraint_type = 'CHECK'",
+    "SELECT table_schema db, table_name name, 'VIEW' kind, view_definition text \
+     FROM information_schema.views",
+    "SELECT routine_schema db, routine_name name, routine_type kind, routine_definition text \
+     FROM information_schema.routines WHERE routine_body = 'SQL'",
+    "SELECT specific_schema db, specific_name name, routine_type kind, parameter_name text \
+     FROM information_schema.parameters",
+    "SELECT trigger_schema db, trigger_name name, 'TRIGGER' kind, action_statement text \
+     FROM information_schema.triggers",
+    "SELECT event_schema db, event_name name, 'EVENT' kind, event_definition text \
+     FROM information_schema.events",
+];
+
+/// Objects by database.
+type Candidates = BTreeMap<String, Vec<(ObjectKind, String)>>;
+
+pub(crate) async fn check(session: &mut Session, file: &OptionFile) -> Result<Findings, SqlError> {
+    let settings = format!(
+        "SET SESSION sql_quote_show_create=1, SESSION max_execution_time={}",
+        QUERY_TIMEOUT.as_millis()
+    );
+    session.execute(&settings).await?;
+    let mut findings = check_definitions(session, file).await?;
+    for account in session.names(NATIVE_ACCOUNTS_QUERY).await? {
+        findings.add(Breakage::NativePassword, account);
+    }
+    let plugins = session.names("SELECT dl AS name FROM mysql.plugin").await?;
+    let installed = plugins.iter().map(|name| name.trim_end_matches(".so"));
+    if installed
+        .chain(file.plugin_libraries())
+        .any(|name| name == REMOVED_PLUGIN)
+    {
+        findings.add(Breakage::RemovedPlugin, format!("{REMOVED_PLUGIN}.so"));
+    }
+    Ok(findings)
+}
+
+/// Finds the schema objects that would break. `file` is the my.cnf of the new version.
+pub(crate) async fn check_definitions(
+    session: &mut impl Catalog,
+    file: &OptionFile,
+) -> Result<Findings, SqlError> {
+    let mut findings = Findings::default();
+    let components = session
+        .names("SELECT component_urn AS name FROM mysql.component")
+        .await?;
+    let has_hashing = file.components().contains(&HASHING_COMPONENT)
+        || components.iter().any(|it| it.ends_with(HASHING_COMPONENT));
+
+    let functions = colliding_functions(session).await?;
+    let mut words: Vec<&str> = definition::suspicious_words().collect();
+    words.extend(functions.values().flatten().map(String::as_str));
+    for (database, objects) in find_candidates(session, words).await? {
+        let schema = Schema {
+            functions: functions.get(&database).cloned().unwrap_or_default(),
+            hashing: if has_hashing {
+                Hashing::Component {
+                    numeric_columns: numeric_columns(session, &database).await?,
+                }
+            } else {
+                Hashing::Missing
+            },
+        };
+        for (kind, name) in objects {
+            let Some(definition) = show_create(session, kind, &database, &name).await? else {
+                continue;
+            };
+            for (breakage, words) in definition.breakages(&schema) {
+                findings.add(breakage, describe(kind, &database, &name, words));
+            }
+        }
+    }
+    Ok(findings)
+}
+
+/// Describes the objects that use one of the lower-case `words` as an unquoted name.
+pub(crate) async fn find_unquoted_names(
+    session: &mut impl Catalog,
+    words: &[&str],
+) -> Result<Vec<String>, SqlError> {
+    let mut found = Vec::new();
+    for (database, objects) in find_candidates(session, words.to_vec()).await? {
+        for (kind, name) in objects {
+            let definition = show_create(session, kind, &database, &name).await?;
+            let used = definition.map(|it| it.unquoted_names(words));
+            if let Some(used) = used.filter(|it| !it.is_empty()) {
+                found.push(describe(kind, &database, &name, used));
+            }
+        }
+    }
+    Ok(found)
+}
+
+fn describe(kind: ObjectKind, database: &str, name: &str, words: BTreeSet<String>) -> String {
+    let kind = kind.keyword().to_lowercase();
+    let words = Vec::from_iter(words);
+    format!("{kind} {database}.{name} ({})", words.join(", "))
+}
+
+/// Returns the stored functions whose names the new version takes, in lower case, by database.
+async fn colliding_functions(
+    session: &mut impl Catalog,
+) -> Result<BTreeMap<String, Vec<String>>, SqlError> {
+    let query = format!(
+        "SELECT routine_schema db, LOWER(routine_name) name FROM information_schema.routines \
+         WHERE routine_type = 'FUNCTION' AND LOWER(routine_name) IN ({})",
+        quote::literals(definition::new_function_names())
+    );
+    let mut functions = BTreeMap::<_, Vec<_>>::new();
+    for row in session.rows(&query).await? {
+        let name = required(&row, "name")?;
+        functions
+            .entry(required(&row, "db")?)
+            .or_default()
+            .push(name);
+    }
+    Ok(functions)
+}
+
+/// The upgrade replaces the objects of the `sys` schema.
+async fn find_candidates(
+    session: &mut impl Catalog,
+    mut words: Vec<&str>,
+) -> Result<Candidates, SqlError> {
+    words.sort_unstable();
+    words.dedup();
+    // REGEXP would exceed `regexp_time_limit` on a long routine.
+    let contains = |word| format!("LOWER(text) LIKE '%{word}%'");
+    let conditions: Vec<String> = words.into_iter().map(contains).collect();
+    let filter = conditions.join(" OR ");
+    let mut candidates = Candidates::new();
+    for texts in TEXT_QUERIES {
+        let query =
+            format!("SELECT db, name, kind FROM ({texts}) t WHERE db <> 'sys' AND ({filter})");
+        for row in session.rows(&query).await? {
+            let kind = ObjectKind::parse(&required(&row, "kind")?);
+            let object = (
+                kind.ok_or_else(|| missing("kind"))?,
+                required(&row, "name")?,
+            );
+            let objects = candidates.entry(required(&row, "db")?).or_default();
+            objects.push(object);
+        }
+    }
+    for objects in candidates.values_mut() {
+        objects.sort_unstable();
+        objects.dedup();
+    }
+    Ok(candidates)
+}
+
+/// Returns the column names, in lower case, that are numeric in every table that has them.
+async fn numeric_columns(
+    session: &mut impl Catalog,
+    database: &str,
+) -> Result<Vec<String>, SqlError> {
+    let query = format!(
+        "SELECT LOWER(column_name) AS name FROM information_schema.columns \
+         WHERE table_schema = {} GROUP BY name HAVING COUNT(numeric_precision) = COUNT(*)",
+        quote::literal(database)
+    );
+    session.names(&query).await
+}
+
+/// `INFORMATION_SCHEMA` cannot replace this, because it drops the escapes in string literals.
+async fn show_create(
+    session: &mut impl Catalog,
+    kind: ObjectKind,
+    database: &str,
+    name: &str,
+) -> Result<Option<Definition>, SqlError> {
+    let database = quote::identifier(database);
+    let name = quote::identifier(name);
+    let statement = format!("SHOW CREATE {} {database}.{name}", kind.keyword());
+    let rows = match session.rows(&statement).await {
+        Err(error) if error.code().is_some_and(|code| DROPPED.contains(&code)) => return Ok(None),
+        rows => rows?,
+    };
+    let column = kind.statement_column();
+    let row = rows.first().ok_or_else(|| missing(column))?;
+    let text = row.get_opt(column).and_then(Result::ok);
+    Ok(Some(Definition {
+        kind,
+        text: text.ok_or_else(|| missing(column))?,
+        sql_mode: column_text(row, "sql_mode").unwrap_or_default(),
+    }))
+}
+
+fn required(row: &Row, column: &str) -> Result<String, SqlError> {
+    column_text(row, column).ok_or_else(|| missing(column))
+}
+
+fn missing(column: &str) -> SqlError {
+    SqlError::UnexpectedResult {
+        statement: "the upgrade check".to_owned(),
+        detail: format!("the column {column} has no valid value"),
+    }
+}

@@ -1,0 +1,23 @@
+//! Small helpers that every layer may use.
+
+pub(crate) mod schedule;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Ignores poisoning, because no holder can panic partway through an update.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Limit on the objects named in one message.
+pub(crate) const NAMES_MAX: usize = 5;
+
+/// Lists the first names for a message. Returns `None` if there are none.
+pub(crate) fn list_names(names: &[String]) -> Option<String> {
+    let listed = names.chunks(NAMES_MAX).next()?.join(", ");
+    Some(if names.len() > NAMES_MAX {
+        format!("{listed} and others")
+    } else {
+        listed
+    })
+}
