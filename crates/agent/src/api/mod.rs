@@ -77,7 +77,7 @@ pub(crate) async fn serve(
             .route(wire::PATH_HOSTS, post(handle_hosts))
             .route(wire::PATH_EXPEDITE, post(handle_expedite))
             .route(wire::PATH_CONFIG_VALIDATION, post(handle_config_validation))
-            .route(wire::sql_object::PATH, post(sql_objects::handle_request))
+            .route(wire::sql_object::PATH, post(handle_sql_object))
             .route(
                 wire::upgrade_check::PATH,
                 post(upgrade_check::handle_request),
@@ -198,6 +198,18 @@ async fn handle_peer_status(State(agent): State<Arc<Agent>>, body: Bytes) -> Res
             Err(error) => refused(&error),
         },
         Err(error) => refused(&error),
+    }
+}
+
+async fn handle_sql_object(State(agent): State<Arc<Agent>>, body: Bytes) -> Response {
+    // The parser's error could quote a password.
+    let Ok(request) = serde_json::from_slice::<wire::sql_object::Request>(&body) else {
+        return (StatusCode::BAD_REQUEST, "unsupported request").into_response();
+    };
+    // A separate task, so that a client disconnect cannot cancel a statement.
+    match tokio::spawn(async move { sql_objects::respond(&agent, &request).await }).await {
+        Ok(response) => Json(response).into_response(),
+        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
     }
 }
 

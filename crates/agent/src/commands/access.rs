@@ -26,13 +26,15 @@ const GRACE_PERIOD: Duration = Duration::from_secs(2);
 /// failover or an adoption. Both may keep the epoch, so versions are compared (R2).
 pub(crate) fn require_not_fenced(
     state: &AgentState,
-    stamp: RecordRevision,
+    revision: RecordRevision,
 ) -> Result<(), CommandError> {
     match state.self_fenced {
-        Some(fence) if fence.version >= stamp.version => Err(CommandError::wrong_state(format!(
-            "the instance fenced itself at HA record version {}",
-            fence.version
-        ))),
+        Some(fence) if fence.version >= revision.version => {
+            Err(CommandError::wrong_state(format!(
+                "the instance fenced itself at HA record version {}",
+                fence.version
+            )))
+        }
         Some(_) | None => Ok(()),
     }
 }
@@ -41,11 +43,11 @@ pub(crate) fn require_not_fenced(
 /// write.
 pub(crate) async fn enable_writes(
     context: &mut CommandSession<'_>,
-    stamp: RecordRevision,
+    revision: RecordRevision,
     k: u32,
 ) -> Result<CommandOutcome, CommandError> {
     let state = context.agent.published.get();
-    require_not_fenced(&state, stamp)?;
+    require_not_fenced(&state, revision)?;
     if state.terminating {
         return Err(CommandError::wrong_state("the Pod is being deleted"));
     }
@@ -63,7 +65,7 @@ pub(crate) async fn enable_writes(
         )));
     }
     let serving = WritablePrimary {
-        epoch: stamp.epoch,
+        epoch: revision.epoch,
         k,
     };
     if k == 0 {
@@ -115,7 +117,7 @@ pub(crate) async fn enable_writes(
 /// Changes the required acknowledgements on the current primary.
 pub(crate) async fn change_required_acks(
     context: &mut CommandSession<'_>,
-    stamp: RecordRevision,
+    revision: RecordRevision,
     k: u32,
 ) -> Result<CommandOutcome, CommandError> {
     let before = lock(&context.running.state).serving;
@@ -130,17 +132,17 @@ pub(crate) async fn change_required_acks(
         }
         // Lower the expected count first, so that the poll does not treat the change as a
         // violation.
-        record_required_acks(context, stamp, k);
+        record_required_acks(context, revision, k);
     }
     let outcome = set_semi_sync(context, k).await?;
-    record_required_acks(context, stamp, k);
+    record_required_acks(context, revision, k);
     Ok(outcome)
 }
 
-fn record_required_acks(context: &CommandSession<'_>, stamp: RecordRevision, k: u32) {
+fn record_required_acks(context: &CommandSession<'_>, revision: RecordRevision, k: u32) {
     if let Some(serving) = lock(&context.running.state).serving.as_mut() {
         *serving = WritablePrimary {
-            epoch: stamp.epoch,
+            epoch: revision.epoch,
             k,
         };
     }

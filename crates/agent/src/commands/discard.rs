@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use gtid::{GtidSet, Uuid};
-use katazuke_core::replication::replica_state::is_relay_log_error;
+use katazuke_core::observed::{ReplicationError, ReplicationErrorKind};
 use wire::{
     CommandOutcome, DataDirState, JobKind, RejectionReason, RollbackArchiveReason, RollbackMarker,
     RollbackMethod, VolumeState,
@@ -77,10 +77,10 @@ fn archive_and_delete_data(
     let datadir = &options.datadir;
     let agent_dir = &options.agent_dir;
     // Resume a rollback with its original parameters. A binlog truncation becomes a discard.
-    let undo = match (&on_disk.rollback, on_disk.uuid) {
-        (Some(undo), _) => RollbackMarker {
+    let marker = match (&on_disk.rollback, on_disk.uuid) {
+        (Some(marker), _) => RollbackMarker {
             method: RollbackMethod::Discard,
-            ..undo.clone()
+            ..marker.clone()
         },
         (None, Some(uuid)) => RollbackMarker {
             uuid,
@@ -95,15 +95,15 @@ fn archive_and_delete_data(
             ));
         }
     };
-    record::write_rollback_marker(agent_dir, &undo)?;
-    let errant = on_disk.binlog.union(&on_disk.relay).subtract(&undo.kept);
+    record::write_rollback_marker(agent_dir, &marker)?;
+    let errant = on_disk.binlog.union(&on_disk.relay).subtract(&marker.kept);
     // An earlier truncation has already saved and removed the transactions.
     let is_truncated = errant.is_empty() && on_disk.rollback.is_some();
     if !is_truncated {
         let metadata = RollbackMetadata {
-            uuid: undo.uuid,
-            epoch: undo.epoch,
-            kept: &undo.kept,
+            uuid: marker.uuid,
+            epoch: marker.epoch,
+            kept: &marker.kept,
             reason: RollbackArchiveReason::Reclone,
         };
         archive_logs(
@@ -157,7 +157,7 @@ pub(crate) async fn discard_relay_logs(
         ));
     }
     let error = replication.applier_error.as_deref();
-    let damaged = error.is_some_and(is_relay_log_error);
+    let damaged = error.is_some_and(|text| ReplicationError::parse(text).kind == ReplicationErrorKind::RelayLogUnreadable);
     if replication.retrieved.subtract(kept).is_empty() && !damaged {
         return Ok(CommandOutcome::Done);
     }

@@ -32,7 +32,7 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Executes a command and returns its outcome with the resulting state.
 pub(crate) async fn handle_request(agent: &Arc<Agent>, request: CommandRequest) -> CommandResponse {
-    let stamp = request.revision;
+    let revision = request.revision;
     agent.published.stop_expediting();
     agent.published.activate();
     let outcome = match validate_and_execute(agent, &request).await {
@@ -41,7 +41,7 @@ pub(crate) async fn handle_request(agent: &Arc<Agent>, request: CommandRequest) 
     };
     log_outcome(&request, &outcome);
     if matches!(outcome, CommandOutcome::Done | CommandOutcome::Started) {
-        agent.mysqld_slot.record_executed_command(stamp);
+        agent.mysqld_slot.record_executed_command(revision);
         agent.published.publish_resume_blocker(None);
         refresh_server_state(agent).await;
     }
@@ -185,7 +185,7 @@ fn check_server_uuid(published: &PublishedState, uuid: Option<Uuid>) -> Result<(
         (MysqldState::Running { server }, _) => Some(server.uuid),
         (MysqldState::Gated { .. } | MysqldState::Starting, VolumeState::Data { on_disk }) => {
             // During a rollback, auto.cnf may already be deleted.
-            on_disk.uuid.or(on_disk.rollback.map(|undo| undo.uuid))
+            on_disk.uuid.or(on_disk.rollback.map(|marker| marker.uuid))
         }
         (
             MysqldState::Gated { .. } | MysqldState::Starting,
@@ -291,7 +291,7 @@ async fn execute_sql_command(
     let running = require_running(&agent.mysqld_slot)?;
     let context =
         &mut CommandSession::acquire_for_version(request.revision, agent, &running).await?;
-    let stamp = request.revision;
+    let revision = request.revision;
     if let Command::Freeze {
         wait_milliseconds, ..
     } = &request.command
@@ -307,8 +307,8 @@ async fn execute_sql_command(
         }
         Command::Admit { source } => replicate::enable_acknowledgements(context, *source).await,
         Command::Promote { until, k } => promote::promote(context, until, *k).await,
-        Command::SemiSync { k } => access::change_required_acks(context, stamp, *k).await,
-        Command::Open { k } => access::enable_writes(context, stamp, *k).await,
+        Command::SemiSync { k } => access::change_required_acks(context, revision, *k).await,
+        Command::Open { k } => access::enable_writes(context, revision, *k).await,
         Command::ServeReads => access::enable_replica_reads(context).await,
         Command::OpenReads => access::enable_primary_reads(context).await,
         Command::CloseReads => access::disable_client_access(context).await,
@@ -388,10 +388,10 @@ fn check_start_preconditions(
     match state.volume {
         VolumeState::Data { on_disk } => match on_disk.rollback {
             None => Ok(()),
-            Some(undo) => {
+            Some(marker) => {
                 let message = format!(
                     "a transaction rollback on server {} is incomplete",
-                    undo.uuid
+                    marker.uuid
                 );
                 Err(CommandError::wrong_state(message))
             }

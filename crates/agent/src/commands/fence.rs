@@ -26,7 +26,7 @@ const OFFLINE_MODE_TIMEOUT: Duration = Duration::from_millis(200);
 /// Stops acknowledgements. A stopped mysqld is already fenced.
 pub(crate) async fn fence(
     agent: &Arc<Agent>,
-    stamp: RecordRevision,
+    revision: RecordRevision,
 ) -> Result<CommandOutcome, CommandError> {
     let Some(running) = agent.mysqld_slot.running() else {
         return Ok(CommandOutcome::Done);
@@ -35,7 +35,8 @@ pub(crate) async fn fence(
         // mysqld starts with replication stopped, so it cannot acknowledge.
         return Ok(CommandOutcome::Done);
     }
-    let fenced = tokio::time::timeout(FENCE_TIMEOUT, fence_running(agent, &running, stamp)).await;
+    let fenced =
+        tokio::time::timeout(FENCE_TIMEOUT, fence_running(agent, &running, revision)).await;
     let reason = match fenced {
         Ok(Ok(())) => return Ok(CommandOutcome::Done),
         Ok(Err(
@@ -55,9 +56,9 @@ pub(crate) async fn fence(
 async fn fence_running(
     agent: &Arc<Agent>,
     running: &RunningMysqld,
-    stamp: RecordRevision,
+    revision: RecordRevision,
 ) -> Result<(), CommandError> {
-    let mut context = CommandSession::acquire_for_version(stamp, agent, running).await?;
+    let mut context = CommandSession::acquire_for_version(revision, agent, running).await?;
     let server = context.observe().await?;
     if server.replication.is_none() {
         return Ok(());
@@ -76,10 +77,10 @@ async fn fence_running(
 pub(crate) async fn fence_self(
     record_store: &RecordStore,
     mysqld_slot: &MysqldSlot,
-    stamp: RecordRevision,
+    revision: RecordRevision,
 ) -> Result<CommandOutcome, CommandError> {
     record_store.update(|record| {
-        record.self_fenced = record.self_fenced.max(Some(stamp));
+        record.self_fenced = record.self_fenced.max(Some(revision));
     })?;
     kill_mysqld(mysqld_slot).await;
     Ok(CommandOutcome::Done)

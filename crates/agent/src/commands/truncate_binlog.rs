@@ -60,21 +60,21 @@ pub(crate) async fn truncate_and_start(
     }
     let worker = Arc::clone(agent);
     let kept = kept.clone();
-    let booted = tokio::task::spawn_blocking(move || {
-        let booted = run_truncation(&worker, &on_disk, epoch, &kept).and_then(|truncated| {
+    let outcome = tokio::task::spawn_blocking(move || {
+        let outcome = run_truncation(&worker, &on_disk, epoch, &kept).and_then(|truncated| {
             if truncated {
                 supervisor::start_mysqld(&worker, revision).map(|()| CommandOutcome::Started)
             } else {
                 Ok(CommandOutcome::Done)
             }
         });
-        if booted.is_err() {
+        if outcome.is_err() {
             // After a successful start, the volume is rescanned when mysqld exits.
             worker.volume_status.refresh(&LiveBinlog::default());
         }
-        booted
+        outcome
     });
-    booted
+    outcome
         .await
         .map_err(|error| CommandError::Failed(error.to_string()))?
 }
@@ -86,22 +86,22 @@ fn run_truncation(
     epoch: u64,
     kept: &GtidSet,
 ) -> Result<bool, CommandError> {
-    let Some(undo) = begin_truncation(&agent.options, &agent.published, on_disk, epoch, kept)?
+    let Some(marker) = begin_truncation(&agent.options, &agent.published, on_disk, epoch, kept)?
     else {
         return Ok(false);
     };
     let archive = agent.options.archive_dir();
-    let trim = BinlogTruncator {
+    let truncator = BinlogTruncator {
         datadir: &agent.options.datadir,
         archive: &archive,
-        marker: &undo,
+        marker: &marker,
     };
     renew_incarnation(&agent.record_store)?;
-    for step in trim.remaining_steps().map_err(to_command_error)? {
-        tracing::info!(%step, uuid = %undo.uuid, epoch = undo.epoch, "running binlog truncation step");
-        trim.execute_step(&step).map_err(to_command_error)?;
+    for step in truncator.remaining_steps().map_err(to_command_error)? {
+        tracing::info!(%step, uuid = %marker.uuid, epoch = marker.epoch, "running binlog truncation step");
+        truncator.execute_step(&step).map_err(to_command_error)?;
     }
-    agent.volume_status.publish_rollback_start(&undo);
+    agent.volume_status.publish_rollback_start(&marker);
     Ok(true)
 }
 
@@ -114,11 +114,11 @@ fn begin_truncation(
     kept: &GtidSet,
 ) -> Result<Option<RollbackMarker>, CommandError> {
     match &on_disk.rollback {
-        Some(undo) if undo.method == RollbackMethod::Trim => return Ok(Some(undo.clone())),
-        Some(undo) => {
+        Some(marker) if marker.method == RollbackMethod::Trim => return Ok(Some(marker.clone())),
+        Some(marker) => {
             return Err(CommandError::wrong_state(format!(
                 "the data of server {} is already being discarded",
-                undo.uuid
+                marker.uuid
             )));
         }
         None => {}
@@ -148,15 +148,15 @@ fn begin_truncation(
             ),
         ));
     }
-    let undo = RollbackMarker {
+    let marker = RollbackMarker {
         uuid,
         epoch,
         kept: kept.clone(),
         method: RollbackMethod::Trim,
         fallback_reason: String::new(),
     };
-    record::write_rollback_marker(&options.agent_dir, &undo)?;
-    Ok(Some(undo))
+    record::write_rollback_marker(&options.agent_dir, &marker)?;
+    Ok(Some(marker))
 }
 
 /// Reports permanent errors as refusals, so that the operator falls back to a clone.

@@ -14,7 +14,6 @@ use crate::volume::live_binlog::LiveBinlog;
 
 /// Interval for checking certificates, rollback archives and an unreadable volume.
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(10);
-
 /// Short, because the remaining space can fill up within seconds.
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 

@@ -7,6 +7,7 @@ use hyper::Method;
 use katazuke_core::{
     autonomous::{PeerReplication, PeerReport},
     observed::ReceiverState,
+    record::Version,
 };
 use rustls::pki_types::{InvalidDnsNameError, ServerName};
 use tokio::{net::TcpStream, time::timeout};
@@ -108,7 +109,7 @@ async fn send_status_request(
 fn peer_from_wire(status: PeerStatus) -> PeerReport {
     PeerReport {
         incarnation: status.incarnation,
-        seen_version: status.highest_revision.version,
+        seen_version: Version(status.highest_revision.version),
         uuid: status.uuid,
         received: status.received,
         replication: status.replication.map(|follows| PeerReplication {

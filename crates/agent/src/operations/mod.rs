@@ -57,7 +57,7 @@ impl<'a> CommandSession<'a> {
 
     /// Locks the command connection. Refused if a newer version arrived while waiting.
     pub(crate) async fn acquire_for_version(
-        stamp: RecordRevision,
+        revision: RecordRevision,
         agent: &'a Arc<Agent>,
         running: &'a RunningMysqld,
     ) -> Result<Self, CommandError> {
@@ -66,7 +66,7 @@ impl<'a> CommandSession<'a> {
             .record_store
             .get()
             .ok_or_else(CommandError::volume_unavailable)?;
-        if stamp.version < record.seen.version {
+        if revision.version < record.seen.version {
             return Err(CommandError::superseded(record.seen.version));
         }
         Ok(context)

@@ -1,7 +1,5 @@
 //! SQL access to the local mysqld: sessions, state queries and account management.
 
-use gtid::Gtid;
-
 pub(crate) mod accounts;
 pub(crate) mod catalog;
 pub(crate) mod connection_reserve;
@@ -11,6 +9,7 @@ pub(crate) mod probe;
 pub(crate) mod session;
 pub(crate) mod upgrade_check;
 
+use gtid::Gtid;
 pub(crate) use wire::quote;
 
 /// The statements of an empty transaction. mysqld ignores it if the GTID is already executed.

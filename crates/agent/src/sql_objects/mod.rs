@@ -12,15 +12,8 @@ mod privileges;
 mod user;
 mod validate;
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
-use axum::{
-    Json,
-    body::Bytes,
-    extract::State,
-    http::StatusCode,
-    response::{IntoResponse, Response as HttpResponse},
-};
 use tokio::time::timeout;
 use wire::sql_object::{Operation, Request, Response};
 
@@ -57,16 +50,8 @@ impl From<Rejection> for Response {
     }
 }
 
-pub(crate) async fn handle_request(State(agent): State<Arc<Agent>>, body: Bytes) -> HttpResponse {
-    // The parser's error could quote a password.
-    let Ok(request) = serde_json::from_slice::<Request>(&body) else {
-        return (StatusCode::BAD_REQUEST, "unsupported request").into_response();
-    };
-    // A separate task, so that a client disconnect cannot cancel a statement.
-    match tokio::spawn(async move { execute(&agent, &request).await }).await {
-        Ok(result) => Json(result.unwrap_or_else(Response::from)).into_response(),
-        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
-    }
+pub(crate) async fn respond(agent: &Agent, request: &Request) -> Response {
+    execute(agent, request).await.unwrap_or_else(Response::from)
 }
 
 async fn execute(agent: &Agent, request: &Request) -> Result<Response, Rejection> {

@@ -187,9 +187,9 @@ impl MysqldSlot {
     }
 
     /// Marks later observations as taken after a command with this version.
-    pub(crate) fn record_executed_command(&self, stamp: RecordRevision) {
+    pub(crate) fn record_executed_command(&self, revision: RecordRevision) {
         let mut last_executed = lock(&self.last_executed);
-        *last_executed = stamp.max(*last_executed);
+        *last_executed = revision.max(*last_executed);
     }
 }
 

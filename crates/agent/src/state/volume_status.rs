@@ -43,12 +43,12 @@ impl VolumeStatus {
     }
 
     /// Publishes the rollback marker without rescanning the binlogs, which may be large.
-    pub(crate) fn publish_rollback_start(&self, undo: &RollbackMarker) {
+    pub(crate) fn publish_rollback_start(&self, marker: &RollbackMarker) {
         let archives = self.list_archives();
         self.published.publish(|state| {
             state.archives = archives.unwrap_or(std::mem::take(&mut state.archives));
             if let VolumeState::Data { on_disk } = &mut state.volume {
-                on_disk.rollback = Some(undo.clone());
+                on_disk.rollback = Some(marker.clone());
             }
         });
     }

@@ -12,7 +12,7 @@ use crate::{
     metrics::wait_until_ackers_disconnect,
     tier::{Cluster, received_gtids},
 };
-use katazuke_core::replication::replica_state::is_handshake_timeout;
+use katazuke_core::observed::{ReplicationError, ReplicationErrorKind};
 use mysql_async::{Conn, prelude::Queryable};
 use nix::sys::signal::Signal;
 use wire::{Command, CommandOutcome, MysqldState, ReceiverState, ServerState};
@@ -345,7 +345,7 @@ async fn primary_restart_resolves_account_statement_deadlock() {
         .wait_for_server(1, "kept out", |server| {
             let replication = server.replication.as_ref();
             let error = replication.and_then(|it| it.receiver_error.as_deref());
-            error.is_some_and(is_handshake_timeout)
+            error.is_some_and(|text| ReplicationError::parse(text).kind == ReplicationErrorKind::HandshakeTimeout)
         })
         .await;
     assert!(!waiting.is_finished());

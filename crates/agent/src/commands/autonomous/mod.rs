@@ -14,11 +14,11 @@ use std::{
 use futures::future::join_all;
 use katazuke_core::{
     autonomous::{
-        AutonomousStep, LocalDataDir, LocalInstance, LocalMysqld, LocalServer as Own,
+        AutonomousStep, LocalDataDir, LocalInstance, LocalMysqld, LocalServer,
         OPERATOR_TIMEOUT_MILLISECONDS, PeerReport, StoredTopology, decide, peers_to_query,
     },
     observed::ClientAccess,
-    record::{Member, Ordinal},
+    record::{Epoch, Member, Ordinal, Version},
 };
 use tokio::time::sleep;
 use wire::{AgentState, MysqldState, RecordRevision, ServerState, Topology, VolumeState};
@@ -120,7 +120,7 @@ fn report_resume_blocker(published: &PublishedState, blocker: Option<String>) {
 }
 
 async fn execute_step(agent: &Arc<Agent>, step: &AutonomousStep) -> Result<(), CommandError> {
-    let stamp = agent
+    let revision = agent
         .record_store
         .get()
         .ok_or_else(CommandError::volume_unavailable)?
@@ -129,39 +129,43 @@ async fn execute_step(agent: &Arc<Agent>, step: &AutonomousStep) -> Result<(), C
         AutonomousStep::Idle | AutonomousStep::Blocked(_) => Ok(()),
         AutonomousStep::Boot => {
             tracing::warn!(
-                version = stamp.version,
+                version = revision.version,
                 "no operator is connected; starting mysqld"
             );
-            supervisor::start_mysqld(agent, stamp)
+            supervisor::start_mysqld(agent, revision)
         }
         AutonomousStep::SemiSync { k } => {
             let running = require_running(&agent.mysqld_slot)?;
-            let mut context = CommandSession::acquire_for_version(stamp, agent, &running).await?;
-            access::change_required_acks(&mut context, stamp, *k)
+            let mut context =
+                CommandSession::acquire_for_version(revision, agent, &running).await?;
+            access::change_required_acks(&mut context, revision, *k)
                 .await
                 .map(drop)
         }
-        AutonomousStep::Open { k } => resume_writes(agent, stamp, *k).await,
+        AutonomousStep::Open { k } => resume_writes(agent, revision, *k).await,
     }
 }
 
 /// Enables writes. Persists that fact first, so that it is reported even after a crash.
 async fn resume_writes(
     agent: &Arc<Agent>,
-    stamp: RecordRevision,
+    revision: RecordRevision,
     k: u32,
 ) -> Result<(), CommandError> {
     let running = require_running(&agent.mysqld_slot)?;
-    let mut context = CommandSession::acquire_for_version(stamp, agent, &running).await?;
+    let mut context = CommandSession::acquire_for_version(revision, agent, &running).await?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     let at_seconds = now.map(|since| since.as_secs()).unwrap_or_default();
-    agent
-        .record_store
-        .update(|record| record.resumed = Some(AutonomousResume { stamp, at_seconds }))?;
-    access::enable_writes(&mut context, stamp, k).await?;
+    agent.record_store.update(|record| {
+        record.resumed = Some(AutonomousResume {
+            stamp: revision,
+            at_seconds,
+        })
+    })?;
+    access::enable_writes(&mut context, revision, k).await?;
     tracing::warn!(
-        version = stamp.version,
-        epoch = stamp.epoch,
+        version = revision.version,
+        epoch = revision.epoch,
         "no operator is connected; primary resumed writes autonomously"
     );
     Ok(())
@@ -179,7 +183,7 @@ fn local_instance(agent: &Agent) -> Option<LocalInstance> {
         ordinal: parse_ordinal(&agent.options.instance)?,
         blocked_reason: resume_blocker(&agent.options, &record, &state),
         topology,
-        fenced_version: record.self_fenced.map(|fence| fence.version),
+        fenced_version: record.self_fenced.map(|fence| Version(fence.version)),
         mysqld: local_mysqld(&state),
     })
 }
@@ -230,8 +234,8 @@ fn local_mysqld(state: &AgentState) -> LocalMysqld {
     }
 }
 
-fn local_server_state(server: &ServerState) -> Own {
-    Own {
+fn local_server_state(server: &ServerState) -> LocalServer {
+    LocalServer {
         uuid: server.uuid,
         written: server.executed.union(&server.last_binlog_gtids),
         // Use the host, because a source has no UUID until the first connection.
@@ -262,8 +266,8 @@ fn topology_from_wire(seen: RecordRevision, topology: &Topology) -> Option<Store
         None => None,
     };
     Some(StoredTopology {
-        version: seen.version,
-        epoch: seen.epoch,
+        version: Version(seen.version),
+        epoch: Epoch(seen.epoch),
         instances: topology.instances,
         primary,
         k: topology.k,

@@ -9,7 +9,6 @@ use crate::state::running::RunningMysqld;
 use crate::util::lock;
 
 const WARNING: &str = "ConnectionsExhausted";
-
 /// Keeps a load near the limit from toggling the warning.
 const WARNING_DURATION: Duration = Duration::from_mins(1);
 

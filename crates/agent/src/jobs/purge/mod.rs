@@ -47,10 +47,23 @@ const READERS_QUERY: &str = "SELECT processlist_id AS id, processlist_user AS us
      FROM performance_schema.threads WHERE processlist_command LIKE 'Binlog Dump%'";
 
 /// A warning's reason, and how long it outlasts its cause so that the status does not flap.
-type Warning = (&'static str, Duration);
-const PURGED_EARLY: Warning = ("BinlogsPurgedEarly", Duration::from_hours(24));
-const PURGE_BLOCKED: Warning = ("BinlogPurgeBlocked", Duration::from_mins(1));
-const RELAY_LOG_FULL: Warning = ("RelayLogFull", Duration::from_mins(1));
+struct Warning {
+    reason: &'static str,
+    duration: Duration,
+}
+
+const PURGED_EARLY: Warning = Warning {
+    reason: "BinlogsPurgedEarly",
+    duration: Duration::from_hours(24),
+};
+const PURGE_BLOCKED: Warning = Warning {
+    reason: "BinlogPurgeBlocked",
+    duration: Duration::from_mins(1),
+};
+const RELAY_LOG_FULL: Warning = Warning {
+    reason: "RelayLogFull",
+    duration: Duration::from_mins(1),
+};
 
 /// Runs for the life of the agent.
 pub(crate) async fn monitor_log_space(agent: Arc<Agent>) {
@@ -78,7 +91,7 @@ pub(crate) async fn monitor_log_space(agent: Arc<Agent>) {
             .is_some_and(|replication| replication.relay_log_full)
         {
             purger.warn(
-                RELAY_LOG_FULL,
+                &RELAY_LOG_FULL,
                 "The relay logs reached relay_log_space_limit. The replica acknowledges \
                  transactions only as fast as it applies them, which can delay commits. Check its \
                  applier or reduce the write rate.",
@@ -189,7 +202,7 @@ impl BinlogPurger {
         if !is_present(oldest).await {
             tracing::info!(first_kept, "purged binlogs to free disk space");
             self.warn(
-                PURGED_EARLY,
+                &PURGED_EARLY,
                 "Binary logs were purged ahead of binlog_expire_logs_seconds to keep the volume \
                  from filling up. Replicas and binlog readers that fall behind need a new copy of \
                  the data sooner. Increase spec.storage.size or lower the retention.",
@@ -235,10 +248,11 @@ impl BinlogPurger {
             "Binary logs cannot be purged because {cause}. The volume may fill up. Resolve the \
              cause or increase spec.storage.size."
         );
-        self.warn(PURGE_BLOCKED, &message);
+        self.warn(&PURGE_BLOCKED, &message);
     }
 
-    fn warn(&mut self, (reason, duration): Warning, message: &str) {
+    fn warn(&mut self, warning: &Warning, message: &str) {
+        let Warning { reason, duration } = *warning;
         self.agent
             .notices
             .set_warning(reason, Some(message.to_owned()));

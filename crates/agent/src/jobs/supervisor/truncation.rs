@@ -22,7 +22,7 @@ pub(crate) async fn verify_truncation(
         statement: EXECUTED.to_owned(),
         detail,
     };
-    let Some(undo) =
+    let Some(marker) =
         record::read_rollback_marker(agent_dir).map_err(|error| failed(error.to_string()))?
     else {
         return Ok(());
@@ -31,15 +31,15 @@ pub(crate) async fn verify_truncation(
         .query_gtids(EXECUTED, "executed")
         .await?
         .ok_or_else(|| failed("no rows returned".to_owned()))?;
-    let remaining = executed.subtract(&undo.kept);
-    if remaining.is_empty() && undo.method == RollbackMethod::Trim {
+    let remaining = executed.subtract(&marker.kept);
+    if remaining.is_empty() && marker.method == RollbackMethod::Trim {
         record::remove_rollback_marker(agent_dir).map_err(|error| failed(error.to_string()))?;
         published.publish(|state| {
             if let VolumeState::Data { on_disk } = &mut state.volume {
                 on_disk.rollback = None;
             }
         });
-        tracing::info!(uuid = %undo.uuid, epoch = undo.epoch, "rolled back unacknowledged transactions");
+        tracing::info!(uuid = %marker.uuid, epoch = marker.epoch, "rolled back unacknowledged transactions");
         return Ok(());
     }
     let reason =
@@ -47,7 +47,7 @@ pub(crate) async fn verify_truncation(
     let discard = RollbackMarker {
         method: RollbackMethod::Discard,
         fallback_reason: reason.clone(),
-        ..undo
+        ..marker
     };
     record::write_rollback_marker(agent_dir, &discard)
         .map_err(|error| failed(error.to_string()))?;

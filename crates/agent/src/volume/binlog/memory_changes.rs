@@ -112,8 +112,8 @@ fn mapped_table(body: &[u8]) -> Option<(String, String)> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{event, file, gtid, query};
     use super::*;
+    use crate::volume::binlog::tests::{event, file, gtid, query};
 
     #[test]
     fn finds_only_complete_memory_transactions_before_ddl() {

@@ -140,8 +140,8 @@ fn first_keyword(text: &[u8]) -> Option<&[u8]> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::kind;
-    use super::super::tests::{event, file, gtid, gtid_set, query, scan};
+    use crate::volume::binlog::kind;
+    use crate::volume::binlog::tests::{event, file, gtid, gtid_set, query, scan};
 
     fn is_no_op(events: &[Vec<u8>]) -> bool {
         let bytes = file(true, &[gtid(1), events.concat(), gtid(2)]);
