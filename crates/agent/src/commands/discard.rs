@@ -157,7 +157,9 @@ pub(crate) async fn discard_relay_logs(
         ));
     }
     let error = replication.applier_error.as_deref();
-    let damaged = error.is_some_and(|text| ReplicationError::parse(text).kind == ReplicationErrorKind::RelayLogUnreadable);
+    let damaged = error.is_some_and(|text| {
+        ReplicationError::parse(text).kind == ReplicationErrorKind::RelayLogUnreadable
+    });
     if replication.retrieved.subtract(kept).is_empty() && !damaged {
         return Ok(CommandOutcome::Done);
     }

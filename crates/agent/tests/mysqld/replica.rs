@@ -345,7 +345,9 @@ async fn primary_restart_resolves_account_statement_deadlock() {
         .wait_for_server(1, "kept out", |server| {
             let replication = server.replication.as_ref();
             let error = replication.and_then(|it| it.receiver_error.as_deref());
-            error.is_some_and(|text| ReplicationError::parse(text).kind == ReplicationErrorKind::HandshakeTimeout)
+            error.is_some_and(|text| {
+                ReplicationError::parse(text).kind == ReplicationErrorKind::HandshakeTimeout
+            })
         })
         .await;
     assert!(!waiting.is_finished());

@@ -160,7 +160,7 @@ async fn resume_writes(
         record.resumed = Some(AutonomousResume {
             stamp: revision,
             at_seconds,
-        })
+        });
     })?;
     access::enable_writes(&mut context, revision, k).await?;
     tracing::warn!(
