@@ -6,17 +6,17 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use wire::{AgentState, CommandOutcome, RecordRevision, RejectionReason, ServerState};
 
-use super::{
-    CommandError, CommandSession, commit_empty,
-    promote::{reset_replication, set_semi_sync},
-};
-use crate::lock;
-use crate::maintenance::events;
-use crate::semisync::external_replicas;
-use crate::semisync::strictness::WritablePrimary;
+use super::commit_empty;
+use super::promote::{reset_replication, set_semi_sync};
+use crate::error::CommandError;
+use crate::jobs::maintenance::events;
+use crate::jobs::semisync::external_replicas;
+use crate::jobs::standby;
+use crate::operations::CommandSession;
 use crate::sql::accounts::{from_client_sessions, kill_clients};
 use crate::sql::session::column_text;
-use crate::standby;
+use crate::state::strictness::WritablePrimary;
+use crate::util::lock;
 
 const LOCK_WAIT_TIMEOUT: u16 = 1205;
 /// Extra time allowed beyond a server-side timeout.
@@ -26,13 +26,15 @@ const GRACE_PERIOD: Duration = Duration::from_secs(2);
 /// failover or an adoption. Both may keep the epoch, so versions are compared (R2).
 pub(crate) fn require_not_fenced(
     state: &AgentState,
-    stamp: RecordRevision,
+    revision: RecordRevision,
 ) -> Result<(), CommandError> {
     match state.self_fenced {
-        Some(fence) if fence.version >= stamp.version => Err(CommandError::wrong_state(format!(
-            "the instance fenced itself at HA record version {}",
-            fence.version
-        ))),
+        Some(fence) if fence.version >= revision.version => {
+            Err(CommandError::wrong_state(format!(
+                "the instance fenced itself at HA record version {}",
+                fence.version
+            )))
+        }
         Some(_) | None => Ok(()),
     }
 }
@@ -41,11 +43,11 @@ pub(crate) fn require_not_fenced(
 /// write.
 pub(crate) async fn enable_writes(
     context: &mut CommandSession<'_>,
-    stamp: RecordRevision,
+    revision: RecordRevision,
     k: u32,
 ) -> Result<CommandOutcome, CommandError> {
-    let state = context.agent.state();
-    require_not_fenced(&state, stamp)?;
+    let state = context.agent.published.get();
+    require_not_fenced(&state, revision)?;
     if state.terminating {
         return Err(CommandError::wrong_state("the Pod is being deleted"));
     }
@@ -63,13 +65,16 @@ pub(crate) async fn enable_writes(
         )));
     }
     let serving = WritablePrimary {
-        epoch: stamp.epoch,
+        epoch: revision.epoch,
         k,
     };
     if k == 0 {
-        context.agent.try_record_ack_violation(serving)?;
+        context
+            .agent
+            .record_store
+            .try_record_ack_violation(serving)?;
     }
-    let is_standby = standby::is_recorded(context.agent);
+    let is_standby = context.agent.published.is_standby();
     if is_standby {
         standby::enter(context).await?;
     } else {
@@ -90,8 +95,11 @@ pub(crate) async fn enable_writes(
         .await?;
     if k > 0 {
         // Account statements are now allowed, while client writes are still blocked.
-        external_replicas::block_before_enabling_writes(context.agent, &mut context.session)
-            .await?;
+        external_replicas::block_before_enabling_writes(
+            &context.agent.options,
+            &mut context.session,
+        )
+        .await?;
     }
     if is_standby {
         standby::reject_writes(&mut context.session).await?;
@@ -109,7 +117,7 @@ pub(crate) async fn enable_writes(
 /// Changes the required acknowledgements on the current primary.
 pub(crate) async fn change_required_acks(
     context: &mut CommandSession<'_>,
-    stamp: RecordRevision,
+    revision: RecordRevision,
     k: u32,
 ) -> Result<CommandOutcome, CommandError> {
     let before = lock(&context.running.state).serving;
@@ -117,21 +125,24 @@ pub(crate) async fn change_required_acks(
         if k == 0 {
             // Record this first: disabling semi-sync confirms waiting and later commits without a
             // replica copy (fact 6).
-            context.agent.try_record_ack_violation(serving)?;
+            context
+                .agent
+                .record_store
+                .try_record_ack_violation(serving)?;
         }
         // Lower the expected count first, so that the poll does not treat the change as a
         // violation.
-        record_required_acks(context, stamp, k);
+        record_required_acks(context, revision, k);
     }
     let outcome = set_semi_sync(context, k).await?;
-    record_required_acks(context, stamp, k);
+    record_required_acks(context, revision, k);
     Ok(outcome)
 }
 
-fn record_required_acks(context: &CommandSession<'_>, stamp: RecordRevision, k: u32) {
+fn record_required_acks(context: &CommandSession<'_>, revision: RecordRevision, k: u32) {
     if let Some(serving) = lock(&context.running.state).serving.as_mut() {
         *serving = WritablePrimary {
-            epoch: stamp.epoch,
+            epoch: revision.epoch,
             k,
         };
     }
@@ -304,7 +315,7 @@ pub(crate) async fn disable_client_access(
         .session
         .execute("SET GLOBAL offline_mode=ON")
         .await?;
-    let topology = context.agent.state().last_topology;
+    let topology = context.agent.published.get().last_topology;
     if topology.is_some_and(|stored| stored.topology.transition.is_some()) {
         return Ok(CommandOutcome::Done);
     }

@@ -7,5 +7,18 @@ mod lag;
 pub(crate) mod observe;
 pub(crate) mod probe;
 pub(crate) mod session;
+pub(crate) mod upgrade_check;
 
+use gtid::Gtid;
 pub(crate) use wire::quote;
+
+/// The statements of an empty transaction. mysqld ignores it if the GTID is already executed.
+pub(crate) fn empty_transaction(gtid: &Gtid) -> [String; 4] {
+    [
+        &format!("SET SESSION gtid_next='{gtid}'"),
+        "BEGIN",
+        "COMMIT",
+        "SET SESSION gtid_next='AUTOMATIC'",
+    ]
+    .map(str::to_owned)
+}

@@ -12,36 +12,17 @@ mod privileges;
 mod user;
 mod validate;
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
-use axum::{
-    Json,
-    body::Bytes,
-    extract::State,
-    http::StatusCode,
-    response::{IntoResponse, Response as HttpResponse},
-};
-use tokio::{sync::Mutex, time::timeout};
+use tokio::time::timeout;
 use wire::sql_object::{Operation, Request, Response};
 
-use crate::agent::Agent;
-use crate::commands::app_account::Credentials;
-use crate::sql::session::{Login, Session};
+use crate::mysqld::credentials::Credentials;
+use crate::state::Agent;
 use connection::Connection;
-use init_sql::ScriptRuns;
 
 /// How long a request waits for the previous one, which may be dropping a large database.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The connection and the init scripts of one mysqld process.
-#[derive(Debug)]
-pub(crate) struct SqlObjects(Mutex<(Session, ScriptRuns)>);
-
-impl SqlObjects {
-    pub(crate) fn new(login: Login) -> Self {
-        Self(Mutex::new((Session::lazy(login), ScriptRuns::default())))
-    }
-}
 
 /// Why a request was not carried out.
 #[derive(Debug, PartialEq, Eq)]
@@ -69,30 +50,22 @@ impl From<Rejection> for Response {
     }
 }
 
-pub(crate) async fn handle_request(State(agent): State<Arc<Agent>>, body: Bytes) -> HttpResponse {
-    // The parser's error could quote a password.
-    let Ok(request) = serde_json::from_slice::<Request>(&body) else {
-        return (StatusCode::BAD_REQUEST, "unsupported request").into_response();
-    };
-    // A separate task, so that a client disconnect cannot cancel a statement.
-    match tokio::spawn(async move { execute(&agent, &request).await }).await {
-        Ok(result) => Json(result.unwrap_or_else(Response::from)).into_response(),
-        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
-    }
+pub(crate) async fn respond(agent: &Agent, request: &Request) -> Response {
+    execute(agent, request).await.unwrap_or_else(Response::from)
 }
 
 async fn execute(agent: &Agent, request: &Request) -> Result<Response, Rejection> {
     if request.cluster_uid != agent.options.cluster_uid {
         return Err(Rejection::postponed("it belongs to another cluster"));
     }
-    let running = agent.running();
+    let running = agent.mysqld_slot.running();
     let running = running.ok_or_else(|| Rejection::postponed("mysqld is not running"))?;
-    let mut state = timeout(QUEUE_TIMEOUT, running.sql_objects.0.lock())
+    let mut state = timeout(QUEUE_TIMEOUT, running.sql_objects.lock())
         .await
         .map_err(|_| Rejection::postponed("an earlier statement is still running"))?;
     let (session, scripts) = &mut *state;
     let connection = &mut Connection {
-        agent,
+        published: &agent.published,
         running: &running,
         session,
     };
