@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use dial::{Connection, DialError, Dialer};
+use dial::{Backoff, Connection, DialError, Dialer};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use rustls::ClientConfig;
@@ -20,7 +20,6 @@ use wire::{CommandRequest, CommandResponse, HostAddresses, WatchFrame};
 
 use super::state_cache::{AgentSnapshot, AgentStateCache, StateChange};
 use super::{ConnectionPacer, PassTrigger};
-use crate::k8s::budget::Priority;
 
 /// The initial reconnect delay, which doubles after each failure.
 const MIN_RECONNECT_BACKOFF: Duration = Duration::from_millis(100);
@@ -174,7 +173,7 @@ async fn watch_with_reconnect(
     shared: Arc<LinkState>,
 ) {
     let trigger = &shared.trigger;
-    let mut backoff = MIN_RECONNECT_BACKOFF;
+    let mut backoff = Backoff::new(MIN_RECONNECT_BACKOFF, MAX_RECONNECT_BACKOFF);
     let mut has_timed_out = false;
     loop {
         let dialer = &*connector.dialer;
@@ -201,11 +200,12 @@ async fn watch_with_reconnect(
         );
         let change = lock(&shared.cache).mark_disconnected(why);
         trigger.on_state_change(change);
-        if lock(&shared.cache).since_last_frame(Instant::now()) > LONG_OUTAGE {
-            backoff = LONG_OUTAGE_RECONNECT_INTERVAL;
-        }
-        tokio::time::sleep(backoff).await;
-        backoff = (backoff * 2).min(MAX_RECONNECT_BACKOFF);
+        let delay = if lock(&shared.cache).since_last_frame(Instant::now()) > LONG_OUTAGE {
+            LONG_OUTAGE_RECONNECT_INTERVAL
+        } else {
+            backoff.next_delay()
+        };
+        tokio::time::sleep(delay).await;
     }
 }
 
@@ -213,7 +213,7 @@ async fn watch(
     connection: Connection,
     connector: &AgentConnector,
     shared: &LinkState,
-    backoff: &mut Duration,
+    backoff: &mut Backoff,
 ) -> Result<(), DialError> {
     let trigger = &shared.trigger;
     let parameter = wire::IDLE_HEARTBEAT_PARAMETER;
@@ -229,7 +229,7 @@ async fn watch(
     *lock(&shared.connection) = Some(connection);
     let _connected = trigger.track_connection();
     read_frames(body, timeout, |frame| {
-        *backoff = MIN_RECONNECT_BACKOFF;
+        backoff.reset();
         let change = lock(&shared.cache).apply_frame(frame, Instant::now());
         trigger.on_state_change(change);
     })
@@ -297,25 +297,6 @@ impl LineBuffer {
             if !line.iter().all(u8::is_ascii_whitespace) {
                 return Some(line);
             }
-        }
-    }
-}
-
-impl PassTrigger {
-    fn on_state_change(&self, change: StateChange) {
-        let should_trigger = match change {
-            StateChange::Insignificant => false,
-            StateChange::LoadStatistics | StateChange::ReplicationProgress => {
-                self.wakes_on_progress()
-            }
-            StateChange::Significant => true,
-            StateChange::PrimaryLost => {
-                self.priority.set(Priority::Failover(Instant::now()));
-                true
-            }
-        };
-        if should_trigger {
-            self.trigger();
         }
     }
 }

@@ -25,12 +25,13 @@ use wire::{
     HostAddresses, upgrade_check,
 };
 
-use crate::k8s::budget::PriorityHandle;
+use crate::k8s::budget::{Priority, PriorityHandle};
 use crate::pki::{self, CertificateAndKey, PkiError};
 
 pub use link::AgentAddress;
 use link::{AgentConnector, AgentLink, LinkState};
 pub use pacing::ConnectionPacer;
+use state_cache::StateChange;
 pub use state_cache::{AgentSnapshot, ReachableAgent};
 
 const EXPEDITE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -78,8 +79,21 @@ impl PassTrigger {
         self.wake_on_progress.store(enabled, Ordering::Relaxed);
     }
 
-    fn wakes_on_progress(&self) -> bool {
-        self.wake_on_progress.load(Ordering::Relaxed)
+    fn on_state_change(&self, change: StateChange) {
+        let should_trigger = match change {
+            StateChange::Insignificant => false,
+            StateChange::LoadStatistics | StateChange::ReplicationProgress => {
+                self.wake_on_progress.load(Ordering::Relaxed)
+            }
+            StateChange::Significant => true,
+            StateChange::PrimaryLost => {
+                self.priority.set(Priority::Failover(Instant::now()));
+                true
+            }
+        };
+        if should_trigger {
+            self.trigger();
+        }
     }
 
     fn track_connection(&self) -> ConnectionGaugeGuard {

@@ -7,6 +7,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use dial::Backoff;
 use futures::FutureExt;
 use katazuke_core::Situation;
 use kube::ResourceExt;
@@ -85,15 +86,16 @@ pub async fn run(
     pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let key = tokio::select! {
-                    biased;
-                    () = ended.cancelled() => break,
-                    _ = pace.tick(), if not_started.len() > 0 => if clusters.context.pacer.is_busy() {
-        continue;
-        } else {
-        not_started.next()
-        },
-                    key = changed.recv() => key,
-                };
+            biased;
+            () = ended.cancelled() => break,
+            _ = pace.tick(), if not_started.len() > 0 => {
+                if clusters.context.pacer.is_busy() {
+                    continue;
+                }
+                not_started.next()
+            }
+            key = changed.recv() => key,
+        };
         let Some(key) = key else { break };
         sql_objects.sync_task(&key);
         clusters.sync_tasks(key);
@@ -236,7 +238,7 @@ pub(crate) async fn restart_on_panic<F: Future<Output = ()>>(
     metrics: Arc<crate::metrics::Metrics>,
     new_task: impl Fn() -> F,
 ) {
-    let mut delay = INITIAL_PANIC_BACKOFF;
+    let mut backoff = Backoff::new(INITIAL_PANIC_BACKOFF, MAX_PANIC_BACKOFF);
     while let Err(panic) = AssertUnwindSafe(new_task()).catch_unwind().await {
         metrics.panics.inc();
         tracing::error!(
@@ -244,8 +246,7 @@ pub(crate) async fn restart_on_panic<F: Future<Output = ()>>(
             panic = panic_message(&*panic),
             "task panicked, restarting it"
         );
-        tokio::time::sleep(delay).await;
-        delay = (delay * 2).min(MAX_PANIC_BACKOFF);
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
 

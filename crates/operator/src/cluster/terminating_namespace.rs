@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use dial::Backoff;
 use tokio::time::Instant;
 
 const INITIAL_BACKOFF: Duration = Duration::from_secs(5);
@@ -16,8 +17,8 @@ pub(crate) struct TerminatingNamespace(Option<CreateRejection>);
 
 #[derive(Debug)]
 struct CreateRejection {
-    at: Instant,
-    backoff: Duration,
+    retry_at: Instant,
+    backoff: Backoff,
     /// The message of the first rejection.
     message: String,
 }
@@ -35,16 +36,16 @@ impl TerminatingNamespace {
     pub(crate) fn record_rejection(&mut self, at: Instant, message: &str) -> RejectionOccurrence {
         match &mut self.0 {
             Some(previous) => {
-                if at.saturating_duration_since(previous.at) >= previous.backoff {
-                    previous.at = at;
-                    previous.backoff = (previous.backoff * 2).min(MAX_BACKOFF);
+                if at >= previous.retry_at {
+                    previous.retry_at = at + previous.backoff.next_delay();
                 }
                 RejectionOccurrence::Repeated
             }
             none => {
+                let mut backoff = Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF);
                 *none = Some(CreateRejection {
-                    at,
-                    backoff: INITIAL_BACKOFF,
+                    retry_at: at + backoff.next_delay(),
+                    backoff,
                     message: message.to_owned(),
                 });
                 RejectionOccurrence::First
@@ -54,13 +55,8 @@ impl TerminatingNamespace {
 
     /// Returns the remaining backoff and the rejection message, or `None` if a retry is due.
     pub(crate) fn remaining_backoff(&self, now: Instant) -> Option<(Duration, &str)> {
-        let CreateRejection {
-            at,
-            backoff,
-            message,
-        } = self.0.as_ref()?;
-        let remaining = backoff.checked_sub(now.saturating_duration_since(*at))?;
-        (!remaining.is_zero()).then_some((remaining, message))
+        let rejection = self.0.as_ref()?;
+        (now < rejection.retry_at).then(|| (rejection.retry_at - now, rejection.message.as_str()))
     }
 }
 

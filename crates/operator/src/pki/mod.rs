@@ -34,7 +34,7 @@ pub struct CertificateAndKey {
 /// Omits the fields so that keys cannot be logged.
 impl std::fmt::Debug for CertificateAndKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Pair").finish_non_exhaustive()
+        f.debug_struct("CertificateAndKey").finish_non_exhaustive()
     }
 }
 

@@ -4,55 +4,53 @@ use api::{MySQLCluster, RESTORED};
 use katazuke_core::{Action, AgentCommand, Judgement, Plan, Situation};
 use wire::backup::STAGE_DONOR_BUSY;
 
-use super::{HaReconciler, PassDecision};
-use crate::backup::{CloneActivity, awaits_restore};
+use super::decision::PassDecision;
+use crate::backup::{CloneActivity, SharedBackupState, awaits_restore};
 use crate::cluster::adoption::is_adoption_requested;
 
-impl HaReconciler {
-    /// Replaces the bootstrap plan, which would create Pods, until the first volume has its data.
-    pub(super) fn wait_for_restore(
-        &self,
-        cluster: &MySQLCluster,
-        judgement: &mut Judgement,
-        plan: &mut Plan,
-    ) {
-        let is_restoring = awaits_restore(cluster) && !is_adoption_requested(cluster);
-        if judgement.situation != Situation::Bootstrapping || !is_restoring {
-            return;
-        }
-        let report = self.shared.backup.report(cluster.status.as_ref());
-        judgement.why = match report.condition(RESTORED) {
-            Some(condition) => condition.message.clone(),
-            None => "Waiting for the restore to start.".to_owned(),
-        };
-        *plan = Plan::Wait(judgement.why.clone());
+/// Replaces the bootstrap plan, which would create Pods, until the first volume has its data.
+pub(super) fn wait_for_restore(
+    backup: &SharedBackupState,
+    cluster: &MySQLCluster,
+    judgement: &mut Judgement,
+    plan: &mut Plan,
+) {
+    let is_restoring = awaits_restore(cluster) && !is_adoption_requested(cluster);
+    if judgement.situation != Situation::Bootstrapping || !is_restoring {
+        return;
     }
+    let report = backup.report(cluster.status.as_ref());
+    judgement.why = match report.condition(RESTORED) {
+        Some(condition) => condition.message.clone(),
+        None => "Waiting for the restore to start.".to_owned(),
+    };
+    *plan = Plan::Wait(judgement.why.clone());
+}
 
-    /// Makes backups give way, because a donor serves one clone at a time. A backup that is already
-    /// cloning continues unless an instance waits for its donor.
-    pub(super) fn share_clone_activity(&self, decision: &PassDecision) {
-        let observed = &decision.observed;
-        let jobs = observed
-            .instances
-            .keys()
-            .filter_map(|it| observed.agent(*it)?.job.as_ref());
-        let is_clone_job = |job: &&String| job.starts_with(&wire::JobKind::Clone.to_string());
-        let clones: Vec<&String> = jobs.filter(is_clone_job).collect();
-        let is_clone = |action: &Action| {
-            matches!(
-                action,
-                Action::SendCommand {
-                    command: AgentCommand::Clone { .. },
-                    ..
-                }
-            )
-        };
-        let is_planned = matches!(&decision.plan, Plan::Do(all) if all.iter().any(is_clone));
-        if clones.iter().any(|job| job.ends_with(STAGE_DONOR_BUSY)) {
-            self.shared.backup.record_clone(CloneActivity::Blocked);
-        }
-        if !clones.is_empty() || is_planned {
-            self.shared.backup.record_clone(CloneActivity::Running);
-        }
+/// Makes backups give way, because a donor serves one clone at a time. A backup that is already
+/// cloning continues unless an instance waits for its donor.
+pub(super) fn share_clone_activity(backup: &SharedBackupState, decision: &PassDecision) {
+    let observed = &decision.observed;
+    let jobs = observed
+        .instances
+        .keys()
+        .filter_map(|it| observed.agent(*it)?.job.as_ref());
+    let is_clone_job = |job: &&String| job.starts_with(&wire::JobKind::Clone.to_string());
+    let clones: Vec<&String> = jobs.filter(is_clone_job).collect();
+    let is_clone = |action: &Action| {
+        matches!(
+            action,
+            Action::SendCommand {
+                command: AgentCommand::Clone { .. },
+                ..
+            }
+        )
+    };
+    let is_planned = matches!(&decision.plan, Plan::Do(all) if all.iter().any(is_clone));
+    if clones.iter().any(|job| job.ends_with(STAGE_DONOR_BUSY)) {
+        backup.record_clone(CloneActivity::Blocked);
+    }
+    if !clones.is_empty() || is_planned {
+        backup.record_clone(CloneActivity::Running);
     }
 }

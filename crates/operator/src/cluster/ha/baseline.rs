@@ -5,9 +5,9 @@ use katazuke_core::requests::approval::AnnotationKind;
 use leader::NotLeader;
 use wire::CommandOutcome;
 
-use super::act::{self, results};
+use super::act;
 use super::error::{ActionError, PassError};
-use super::status::{self, publish};
+use super::{metrics, status};
 use crate::cluster::endpoints::EndpointSliceError;
 use crate::cluster::record::{self, RecordParseError};
 
@@ -44,11 +44,11 @@ fn outcome_and_refusal_labels() {
     for outcome in compat::load::<Vec<CommandOutcome>>("wire/outcome.yaml") {
         lines.push(format!("outcome={}", act::outcome_label(Some(&outcome))));
         if let CommandOutcome::Refused { refusal, .. } = outcome {
-            lines.push(format!("gate={}", results::refusal_label(refusal)));
+            lines.push(format!("gate={}", metrics::refusal_label(refusal)));
         }
     }
     for annotation in AnnotationKind::known().chain([AnnotationKind::Unknown]) {
-        let gate = publish::annotation_refusal_label(annotation);
+        let gate = metrics::annotation_refusal_label(annotation);
         lines.push(format!("act={} gate={gate}", annotation.as_str()));
     }
     compat::assert_lines("metrics/operator-outcomes.txt", lines);

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use super::act::pvcs::{GTIDS_BYTES_MAX, annotate_pvc};
 use super::addresses::agent_addresses;
 use super::observe::received_gtids;
-use super::{HaReconciler, status};
+use super::status;
 use crate::agents::{AgentPool, AgentSnapshot};
 use crate::cluster::ordinal::parse_ordinal;
 use crate::cluster::pvc_usage::{
@@ -65,29 +65,11 @@ impl LastKnownGtids {
 
 /// The cleanup that runs after a cluster's last pass.
 pub(super) struct PostDeletionCleanup {
-    context: Arc<Context>,
-    key: ClusterKey,
-    uid: String,
-    agents: AgentPool,
-    last_known_gtids: LastKnownGtids,
-}
-
-impl HaReconciler {
-    /// Hands the agent connections and known GTID sets over to the cleanup.
-    pub(super) fn prepare_cleanup(&mut self) -> PostDeletionCleanup {
-        let context = self.context.clone();
-        let trigger = self.shared.wake.clone();
-        let term = context.term.clone();
-        let empty_pool =
-            AgentPool::new(trigger, term, context.dialer.clone(), context.pacer.clone());
-        PostDeletionCleanup {
-            context,
-            key: self.key.clone(),
-            uid: self.uid.clone(),
-            agents: std::mem::replace(&mut self.agents, empty_pool),
-            last_known_gtids: std::mem::take(&mut self.last_known_gtids),
-        }
-    }
+    pub context: Arc<Context>,
+    pub key: ClusterKey,
+    pub uid: String,
+    pub agents: AgentPool,
+    pub last_known_gtids: LastKnownGtids,
 }
 
 impl PostDeletionCleanup {

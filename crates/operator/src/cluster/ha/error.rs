@@ -122,26 +122,7 @@ pub(super) enum ActionError {
 impl ActionError {
     /// Whether an object could not be created because its namespace is terminating.
     pub(super) fn is_namespace_terminating(&self) -> bool {
-        match self {
-            Self::Create { source, .. } => is_namespace_terminating(source),
-            Self::RecordConflict
-            | Self::WriteRecord(_)
-            | Self::CrdOutdated(_)
-            | Self::RecordMutated(_)
-            | Self::AgentRequest(_)
-            | Self::SetRole(_)
-            | Self::FallbackEndpoints(_)
-            | Self::NoValidSpec
-            | Self::DeletePod(_)
-            | Self::PvcRequest(_)
-            | Self::PvcInUse
-            | Self::ForeignPvc { .. }
-            | Self::PvcTerminating { .. }
-            | Self::PvcNewlyTerminating { .. }
-            | Self::ForeignPod { .. }
-            | Self::RoleLabelRateLimited { .. }
-            | Self::PodReplaced => false,
-        }
+        matches!(self, Self::Create { source, .. } if is_namespace_terminating(source))
     }
 
     /// Whether a quota, an admission policy or validation rejected a new object.

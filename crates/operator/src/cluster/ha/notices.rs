@@ -60,10 +60,10 @@ impl PublishedNotices {
         &mut self,
         observed: &Observed,
         notices: &BTreeMap<Ordinal, AgentNotices>,
-        findings: &ResourceReport,
+        resources: &ResourceReport,
     ) -> Vec<HaEvent> {
-        let mut current = match findings.generation {
-            Some(_) => findings.warnings.clone(),
+        let mut current = match resources.generation {
+            Some(_) => resources.warnings.clone(),
             // The resources task has not reported yet, so its warnings may still apply.
             None => self.warnings.clone(),
         };

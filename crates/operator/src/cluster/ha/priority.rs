@@ -5,7 +5,7 @@ use katazuke_core::replication::semisync::serves_writes;
 use katazuke_core::{Action, Plan, Situation};
 use tokio::time::Instant;
 
-use super::PassDecision;
+use super::decision::PassDecision;
 use crate::k8s::budget::Priority;
 
 /// Work that restores writes comes first, and a cluster's first start last.

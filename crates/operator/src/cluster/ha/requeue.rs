@@ -10,10 +10,9 @@ use katazuke_core::waits::{
     UNRESPONSIVE_THRESHOLD_MILLISECONDS, next_timeout_milliseconds, timed_conditions,
 };
 use katazuke_core::{Judgement, Observed, Situation};
-use tokio::time::Instant;
 
-use super::status::publish::MAX_STATUS_DELAY;
-use super::{HaReconciler, PassDecision};
+use super::act::results::ActionResults;
+use super::decision::PassDecision;
 
 /// The longest time between passes. It covers retention periods and a healthy cluster's lag.
 const RESYNC_INTERVAL: Duration = Duration::from_secs(15);
@@ -45,40 +44,55 @@ pub(super) enum Requeue {
     Never,
 }
 
-impl HaReconciler {
-    /// `retry` is the delay before the actions of this pass may be repeated.
-    pub(super) fn next_requeue(&self, decision: &PassDecision, retry: Option<Duration>) -> Requeue {
-        let observed = &decision.observed;
-        let now = Instant::now();
-        let timeout = is_waiting(observed, &decision.judgement)
-            .then(|| next_timeout_milliseconds(observed))
-            .flatten()
-            .map(|milliseconds| Duration::from_millis(milliseconds).max(MIN_TIMEOUT_DELAY));
-        // Flushes message updates that were deferred.
-        let status_due = self
-            .status_written_at
-            .and_then(|at| MAX_STATUS_DELAY.checked_sub(now.saturating_duration_since(at)));
-        let namespace = self.terminating_namespace.remaining_backoff(now);
-        let delays = [
-            retry,
-            timeout,
-            status_due,
-            self.command_backoff.next_expiry(now),
-            namespace.map(|(backoff, _)| backoff),
-            self.situation.is_none().then_some(ACTIVE_REQUEUE_INTERVAL),
-            has_job(observed).then_some(JOB_REQUEUE_INTERVAL),
-        ];
-        let delays = delays.into_iter().flatten();
-        Requeue::After(delays.fold(RESYNC_INTERVAL, Duration::min))
-    }
+/// What earlier passes contribute to the time of the next one.
+pub(super) struct Timers {
+    pub decision_unchanged_for: Duration,
+    /// The time until deferred status messages may be written.
+    pub status_due: Option<Duration>,
+    /// The time until the backoff of an action ends.
+    pub action_due: Option<Duration>,
+    pub has_reported: bool,
+}
 
-    pub(super) fn action_retry_interval(&self) -> Duration {
-        if self.decision_changed_at.elapsed() > IDLE_THRESHOLD {
-            IDLE_REQUEUE_INTERVAL
-        } else {
-            ACTIVE_REQUEUE_INTERVAL
-        }
+pub(super) fn next_requeue(
+    decision: &PassDecision,
+    results: &ActionResults,
+    timers: &Timers,
+) -> Requeue {
+    if results.record_written {
+        return Requeue::Now;
     }
+    if results.is_record_unstorable {
+        return Requeue::Backoff;
+    }
+    let retry = if results.needs_retry_delay {
+        Some(API_ERROR_BACKOFF)
+    } else if decision.due.actions.is_empty() {
+        None
+    } else if timers.decision_unchanged_for > IDLE_THRESHOLD {
+        Some(IDLE_REQUEUE_INTERVAL)
+    } else {
+        Some(ACTIVE_REQUEUE_INTERVAL)
+    };
+    let observed = &decision.observed;
+    let timeout = is_waiting(observed, &decision.judgement)
+        .then(|| next_timeout_milliseconds(observed))
+        .flatten()
+        .map(|milliseconds| Duration::from_millis(milliseconds).max(MIN_TIMEOUT_DELAY));
+    let delays = [
+        retry,
+        timeout,
+        timers.status_due,
+        timers.action_due,
+        (!timers.has_reported).then_some(ACTIVE_REQUEUE_INTERVAL),
+        has_job(observed).then_some(JOB_REQUEUE_INTERVAL),
+    ];
+    Requeue::After(
+        delays
+            .into_iter()
+            .flatten()
+            .fold(RESYNC_INTERVAL, Duration::min),
+    )
 }
 
 fn has_job(observed: &Observed) -> bool {

@@ -9,6 +9,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
+use dial::Backoff;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use kube::runtime::watcher;
@@ -61,7 +62,7 @@ pub async fn run_reflector<K>(
     let namespace = api.namespace().map(str::to_owned);
     let api = guarded_api::<K>(api.into_client(), namespace.as_deref());
     let mut events = std::pin::pin!(watcher(api, config.timeout(WATCH_TIMEOUT_SECONDS)));
-    let mut failures = WatchFailures::default();
+    let mut failures = WatchFailures::new();
     let mut retry_timer = interval(LOOKUP_RETRY_INTERVAL);
     retry_timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -82,7 +83,7 @@ pub async fn run_reflector<K>(
             Some(Ok(event)) => {
                 // Every attempt to list starts with `Init`, and a later page can still fail.
                 if !matches!(event, watcher::Event::Init | watcher::Event::InitApply(_)) {
-                    failures = WatchFailures::default();
+                    failures = WatchFailures::new();
                 }
                 let Some(event) = reflector.cache.resolve_unreadable(event) else {
                     continue;
@@ -213,9 +214,8 @@ async fn look_up_all<K: Send + Sync + 'static>(
 
 /// Exponential backoff for failed watches. The cap is low because the cache and status are stale in
 /// the meantime. There is no jitter, so that tests are reproducible.
-#[derive(Default)]
 struct WatchFailures {
-    count: u32,
+    backoff: Backoff,
     last_error: String,
     retry_at: Option<Instant>,
 }
@@ -226,15 +226,21 @@ const MAX_BACKOFF: Duration = Duration::from_secs(5);
 const RECOVERY_PERIOD: Duration = Duration::from_mins(2);
 
 impl WatchFailures {
+    fn new() -> Self {
+        Self {
+            backoff: Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF),
+            last_error: String::new(),
+            retry_at: None,
+        }
+    }
+
     /// Schedules the retry. Returns whether the error differs from the previous one, so that a
     /// permanently forbidden watch is logged once.
     fn record(&mut self, error: String, now: Instant) -> bool {
         if self.retry_at.is_some_and(|at| now > at + RECOVERY_PERIOD) {
-            *self = Self::default();
+            *self = Self::new();
         }
-        let delay = INITIAL_BACKOFF.saturating_mul(1 << self.count.min(10));
-        self.count = self.count.saturating_add(1);
-        self.retry_at = Some(now + delay.min(MAX_BACKOFF));
+        self.retry_at = Some(now + self.backoff.next_delay());
         let is_new = self.last_error != error;
         self.last_error = error;
         is_new
@@ -288,7 +294,7 @@ mod tests {
 
     #[test]
     fn watch_error_is_new_after_a_change_or_recovery() {
-        let mut failures = WatchFailures::default();
+        let mut failures = WatchFailures::new();
         let start = Instant::now();
         let errors = [
             ("403", 0),

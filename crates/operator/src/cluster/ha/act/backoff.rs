@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use dial::Backoff;
 use katazuke_core::record::Ordinal;
 use katazuke_core::{Action, AgentCommand, Observed, Situation};
 use tokio::time::Instant;
@@ -32,6 +33,7 @@ struct FailedAttempt {
     version: u64,
     at: Instant,
     delay: Duration,
+    backoff: Backoff,
     /// The failure message, which stays in the status during the backoff.
     message: String,
 }
@@ -49,22 +51,23 @@ impl CommandBackoff {
             return;
         };
         let version = observed.record.version;
-        let previous = self.failures.get(&key);
         let max = match key.1 {
             CREATE_INSTANCE => MAX_CREATE_BACKOFF,
             _ => MAX_BACKOFF,
         };
-        let is_recent =
-            |previous: &&FailedAttempt| at.saturating_duration_since(previous.at) < 2 * max;
-        let previous =
-            previous.filter(|previous| previous.version == version && is_recent(previous));
-        let delay = previous.map_or(MIN_BACKOFF, |previous| (previous.delay * 2).min(max));
-        let message = message.to_owned();
+        let mut backoff = self
+            .failures
+            .get(&key)
+            .filter(|previous| {
+                previous.version == version && at.saturating_duration_since(previous.at) < 2 * max
+            })
+            .map_or(Backoff::new(MIN_BACKOFF, max), |previous| previous.backoff);
         let failure = FailedAttempt {
             version,
             at,
-            delay,
-            message,
+            delay: backoff.next_delay(),
+            backoff,
+            message: message.to_owned(),
         };
         self.failures.insert(key, failure);
     }

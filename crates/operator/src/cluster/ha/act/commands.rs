@@ -49,36 +49,13 @@ pub(crate) fn build_request(
 
 /// Returns how long to wait for the reply.
 pub(crate) fn command_timeout(command: &AgentCommand) -> Duration {
-    match command {
-        AgentCommand::Freeze {
-            id: _,
-            wait_milliseconds,
-        } => Duration::from_millis(*wait_milliseconds) + FREEZE_TIMEOUT_MARGIN,
-        AgentCommand::Initialize
-        | AgentCommand::Clone { .. }
-        | AgentCommand::Boot
-        | AgentCommand::Resume
-        | AgentCommand::Stop
-        | AgentCommand::RenewUuid
-        | AgentCommand::Follow { .. }
-        | AgentCommand::Admit { .. }
-        | AgentCommand::Fence
-        | AgentCommand::FenceSelf
-        | AgentCommand::CatchUp
-        | AgentCommand::Promote { .. }
-        | AgentCommand::SemiSync { .. }
-        | AgentCommand::Open { .. }
-        | AgentCommand::ServeReads
-        | AgentCommand::OpenReads
-        | AgentCommand::CloseReads
-        | AgentCommand::Trim { .. }
-        | AgentCommand::Discard { .. }
-        | AgentCommand::DiscardRelayLogs { .. }
-        | AgentCommand::DropArchive { .. }
-        | AgentCommand::EnsureApp
-        | AgentCommand::PutBack { .. }
-        | AgentCommand::CommitEmpty { .. }
-        | AgentCommand::Enforce => COMMAND_TIMEOUT,
+    if let AgentCommand::Freeze {
+        wait_milliseconds, ..
+    } = command
+    {
+        Duration::from_millis(*wait_milliseconds) + FREEZE_TIMEOUT_MARGIN
+    } else {
+        COMMAND_TIMEOUT
     }
 }
 

@@ -2,8 +2,9 @@
 //!
 //! Failed actions are not retried here: the next pass observes the result and plans again.
 
-pub(crate) mod backoff;
-pub(crate) mod commands;
+mod backoff;
+mod commands;
+pub(super) mod delays;
 mod outcome;
 pub(crate) mod pvcs;
 pub(crate) mod results;
@@ -42,7 +43,6 @@ use pvcs::PvcRef;
 
 /// The inputs shared by all actions of one pass.
 pub(super) struct ActionContext<'a> {
-    /// Caches and metrics.
     pub context: &'a Context,
     /// The client with this cluster's priority.
     pub client: &'a Client,
@@ -62,17 +62,6 @@ pub(super) struct ExecutedAction<'a> {
     pub result: Result<ActionOutcome, ActionError>,
     pub started_at: Instant,
     pub finished_at: Instant,
-}
-
-impl ExecutedAction<'_> {
-    /// Whether the CRD schema or a webhook prevents storing the HA record unchanged. An immediate
-    /// retry would fail the same way.
-    pub(super) fn is_record_unstorable(&self) -> bool {
-        matches!(
-            self.result,
-            Err(ActionError::CrdOutdated(_) | ActionError::RecordMutated(_))
-        )
-    }
 }
 
 /// Executes the actions concurrently. The actions of a plan are independent.
@@ -138,7 +127,8 @@ fn pvc_ref(ordinal: Ordinal, generation: u32, uid: &str) -> PvcRef<'_> {
     }
 }
 
-/// Writes the HA record with compare-and-swap on the resource version (R1).
+/// Writes the HA record with compare-and-swap on the resource version, so that a plan based on a
+/// stale read, or made by a former leader, cannot be committed (R1).
 ///
 /// Field validation is strict. Otherwise an outdated CRD would silently prune unknown fields and
 /// the operator would repeat the write forever.
@@ -146,7 +136,7 @@ async fn write_record(
     ctx: &ActionContext<'_>,
     record: &Record,
 ) -> Result<ActionOutcome, ActionError> {
-    let api = cluster_api(ctx);
+    let api: Api<MySQLCluster> = namespaced_api(ctx);
     let name = ctx.cluster.name_any();
     let desired = record::to_status(record);
     let from = serde_json::to_value(stored_ha_record(ctx.cluster)).unwrap_or_default();
@@ -470,11 +460,6 @@ async fn delete_pod(
         Err(kube::Error::Api(status)) if status.code == 409 => Ok(ActionOutcome::Unchanged),
         Err(error) => Err(ActionError::DeletePod(error)),
     }
-}
-
-fn cluster_api(ctx: &ActionContext<'_>) -> Api<MySQLCluster> {
-    let namespace = ctx.cluster.namespace().unwrap_or_default();
-    Api::namespaced(ctx.client.clone(), &namespace)
 }
 
 pub(super) fn namespaced_api<K>(ctx: &ActionContext<'_>) -> Api<K>

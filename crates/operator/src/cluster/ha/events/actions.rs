@@ -142,6 +142,10 @@ fn fallback_endpoints_message(observed: &Observed) -> String {
 }
 
 /// Returns the event reason and message for a successful command, if it warrants an event.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "most commands have no event"
+)]
 fn command_event(
     observed: &Observed,
     target: Ordinal,
@@ -196,25 +200,11 @@ fn command_event(
             EventReason::ErrantReconciled,
             format!("Committed empty transactions for errant GTIDs that changed no data: {gtids}"),
         )),
-        AgentCommand::Initialize
-        | AgentCommand::Boot
-        | AgentCommand::Resume
-        | AgentCommand::RenewUuid
-        | AgentCommand::Follow { .. }
-        | AgentCommand::Admit { .. }
-        | AgentCommand::Fence
-        | AgentCommand::CatchUp
-        | AgentCommand::SemiSync { .. }
-        | AgentCommand::ServeReads
-        | AgentCommand::CloseReads
-        | AgentCommand::Freeze { .. }
-        | AgentCommand::Stop
-        | AgentCommand::EnsureApp
-        | AgentCommand::Enforce => None,
         AgentCommand::PutBack { settings } => Some((
             EventReason::SettingPutBack,
             reverted_variables_message(observed, target, settings)?,
         )),
+        _ => None,
     }
 }
 

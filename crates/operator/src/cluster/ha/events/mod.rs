@@ -1,10 +1,12 @@
-//! Derives events from HA record updates, action results and instance changes, without I/O.
+//! Derives events from HA record updates, action results and instance changes. Only `reporter`
+//! publishes them.
 
 mod actions;
 mod approvals;
 mod autonomous;
 mod manual_fence;
 mod pvcs;
+pub(super) mod reporter;
 mod rollback;
 pub(super) mod rollback_archives;
 mod self_fence;
@@ -25,10 +27,9 @@ use katazuke_core::{Judgement, Observed};
 use crate::events::{ClusterEvent, EventReason};
 
 pub(super) use actions::action_event;
-pub(super) use approvals::{is_record_rebuilt, rejected_annotation_event};
-pub(super) use manual_fence::{FENCED, fenced_instances_from_status};
+pub(super) use approvals::is_record_rebuilt;
+pub(super) use manual_fence::FENCED;
 use pvcs::pending_deletion_events;
-pub(super) use situations::situation_change_event;
 
 /// An event for the MySQLCluster and, optionally, one of its Pods.
 #[derive(Debug, PartialEq)]

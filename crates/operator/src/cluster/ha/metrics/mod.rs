@@ -1,35 +1,53 @@
 //! Updates the cluster metrics from the results of a pass.
 
-pub(crate) mod step_timer;
-pub(crate) mod write_gap;
+mod step_timer;
+mod write_gap;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
 
 use api::MySQLClusterStatus;
 use katazuke_core::conditions::InstanceReport;
 use katazuke_core::observed::Role;
-use katazuke_core::record::Record;
-use katazuke_core::{Judgement, Observed};
+use katazuke_core::record::{Record, Transition, TransitionPhase, TransitionType};
+use katazuke_core::requests::approval::AnnotationKind;
+use katazuke_core::{Action, AgentCommand, Judgement, Observed};
 use tokio::time::Instant;
 
-use super::HaReconciler;
-use super::metrics::step_timer::CompletedStep;
+use super::act::{ActionOutcome, ExecutedAction};
 use crate::context::ResourceReport;
-use crate::metrics::{InstanceLabels, RoleLabel, RoleLabels, StepLabels};
+use crate::metrics::{
+    ClusterLabels, ErrorStep, InstanceLabels, Metrics, RefusalLabels, RoleLabel, RoleLabels,
+    StepLabels,
+};
+use step_timer::TransitionStepTimer;
+use write_gap::WriteGapTimer;
 
-/// Converts to a gauge value, saturating on overflow.
-fn gauge_value(value: impl TryInto<i64>) -> i64 {
-    value.try_into().unwrap_or(i64::MAX)
+pub(super) struct ClusterMetrics {
+    metrics: Arc<Metrics>,
+    labels: ClusterLabels,
+    write_gap: WriteGapTimer,
+    step_timer: TransitionStepTimer,
 }
 
-impl HaReconciler {
-    pub(super) fn update_cluster_metrics(
+impl ClusterMetrics {
+    pub(super) fn new(metrics: Arc<Metrics>, labels: ClusterLabels) -> Self {
+        Self {
+            metrics,
+            labels,
+            write_gap: WriteGapTimer::default(),
+            step_timer: TransitionStepTimer::default(),
+        }
+    }
+
+    pub(super) fn update_cluster(
         &self,
         observed: &Observed,
         judgement: &Judgement,
-        findings: &ResourceReport,
+        resources: &ResourceReport,
     ) {
-        let metrics = &self.context.metrics;
+        let metrics = &self.metrics;
         let labels = &self.labels;
         let situation = judgement.situation;
         metrics
@@ -54,11 +72,11 @@ impl HaReconciler {
         ] {
             gauge.get_or_create(labels).set(value);
         }
-        if let Some(expiry) = findings.expiries.ca {
+        if let Some(expiry) = resources.expiries.ca {
             let gauge = &metrics.ca_expiry;
             gauge.get_or_create(labels).set(expiry);
         }
-        let expiries = findings
+        let expiries = resources
             .expiries
             .instances
             .iter()
@@ -67,8 +85,8 @@ impl HaReconciler {
         gauge.set_all(labels, expiries.collect());
     }
 
-    pub(super) fn update_instance_metrics(&self, observed: &Observed, reports: &[InstanceReport]) {
-        let metrics = &self.context.metrics;
+    pub(super) fn update_instances(&self, observed: &Observed, reports: &[InstanceReport]) {
+        let metrics = &self.metrics;
         let labels = &self.labels;
         let mut roles = BTreeMap::new();
         let mut errant = BTreeMap::new();
@@ -90,37 +108,138 @@ impl HaReconciler {
         metrics.errant_transactions.set_all(labels, errant);
     }
 
-    pub(super) fn update_condition_metrics(&self, status: &MySQLClusterStatus) {
-        let metrics = &self.context.metrics;
-        metrics.set_conditions(&self.labels, &status.conditions);
+    pub(super) fn update_conditions(&self, status: &MySQLClusterStatus) {
+        self.metrics
+            .set_conditions(&self.labels, &status.conditions);
     }
 
-    /// Records the duration of the transition step that an HA record update completed, if any.
-    pub(super) fn record_step_duration(&mut self, before: &Record, after: &Record, at: Instant) {
-        let before = before.transition.as_ref();
-        let after = after.transition.as_ref();
-        if let Some(CompletedStep {
-            kind,
-            step,
-            duration,
-        }) = self.step_timer.on_record_update(before, after, at)
-        {
-            let step_labels = StepLabels {
-                transition: kind.name().to_owned(),
-                step: step.name().to_owned(),
-            };
-            let histogram = self
-                .context
-                .metrics
-                .step_duration
-                .get_or_create(&self.labels, step_labels);
-            histogram.observe(duration.as_secs_f64());
+    /// Notes when the primary was last known to accept writes.
+    pub(super) fn record_writable(&mut self, at: Option<Instant>) {
+        self.write_gap.record_writable(at);
+    }
+
+    pub(super) fn record_result(&mut self, executed: &ExecutedAction<'_>) {
+        match (executed.action, &executed.result) {
+            (
+                Action::SendCommand { command, .. },
+                Ok(ActionOutcome::Refused { precondition, .. }),
+            ) => {
+                self.count_refusal(command.name(), refusal_label(*precondition));
+            }
+            (
+                Action::SendCommand {
+                    command: AgentCommand::Open { .. },
+                    ..
+                },
+                Ok(ActionOutcome::Done | ActionOutcome::Started),
+            ) => self.write_gap.stop(executed.finished_at),
+            (_, Ok(_)) => {}
+            (_, Err(error)) => self.metrics.count_error(ErrorStep::Action, error.reason()),
         }
     }
+
+    pub(super) fn count_rejected_annotation(&self, kind: AnnotationKind) {
+        self.count_refusal(kind.as_str(), annotation_refusal_label(kind));
+    }
+
+    fn count_refusal(&self, act: &'static str, gate: &'static str) {
+        let refusal = RefusalLabels { act, gate };
+        self.metrics
+            .refusals
+            .get_or_create(&self.labels, refusal)
+            .inc();
+    }
+
+    /// Times transitions and counts removed semi-sync replicas across an HA record update.
+    pub(super) fn record_update(&mut self, before: &Record, after: &Record, at: Instant) {
+        if !is_changing_primary(before) && is_changing_primary(after) {
+            self.write_gap.start();
+        }
+        if before.primary_ordinal() == after.primary_ordinal()
+            && before.ackers.len() > after.ackers.len()
+        {
+            self.metrics
+                .ackers_removed
+                .get_or_create(&self.labels)
+                .inc();
+        }
+        let completed = self.step_timer.on_record_update(
+            before.transition.as_ref(),
+            after.transition.as_ref(),
+            at,
+        );
+        if let Some(completed) = completed {
+            let step = StepLabels {
+                transition: completed.kind.name().to_owned(),
+                step: completed.step.name().to_owned(),
+            };
+            let histogram = self.metrics.step_duration.get_or_create(&self.labels, step);
+            histogram.observe(completed.duration.as_secs_f64());
+        }
+    }
+
+    /// Counts a completed failover or switchover, and returns its write gap.
+    pub(super) fn end_transition(&mut self, ended: &Transition) -> Option<Duration> {
+        let gap = self.write_gap.take_duration();
+        if ended.step != TransitionPhase::Promoting {
+            return None;
+        }
+        let Self {
+            metrics, labels, ..
+        } = &*self;
+        if let Some(seconds) = gap.map(|gap| gap.as_secs_f64()) {
+            metrics.write_gap.get_or_create(labels).observe(seconds);
+            metrics.write_gap_last.get_or_create(labels).set(seconds);
+        }
+        let completed = match ended.kind {
+            TransitionType::Failover => &metrics.failovers,
+            TransitionType::Switchover => &metrics.switchovers,
+            TransitionType::Reconfigure => return gap,
+        };
+        completed.get_or_create(labels).inc();
+        gap
+    }
+}
+
+/// Whether a failover or switchover is in progress.
+pub(super) fn is_changing_primary(record: &Record) -> bool {
+    let kind = record.transition.as_ref().map(|transition| transition.kind);
+    matches!(
+        kind,
+        Some(TransitionType::Failover | TransitionType::Switchover)
+    )
+}
+
+/// Converts to a gauge value, saturating on overflow.
+fn gauge_value(value: impl TryInto<i64>) -> i64 {
+    value.try_into().unwrap_or(i64::MAX)
 }
 
 fn instance_labels(instance: &str) -> InstanceLabels {
     InstanceLabels {
         instance: instance.to_owned(),
+    }
+}
+
+/// The `gate` metric label for a refused command.
+pub(super) fn refusal_label(refusal: wire::RejectionReason) -> &'static str {
+    match refusal {
+        wire::RejectionReason::Stale => "Stale",
+        wire::RejectionReason::NotMe => "NotMe",
+        wire::RejectionReason::WrongState => "WrongState",
+        wire::RejectionReason::Errant => "Errant",
+        wire::RejectionReason::Blocked => "Blocked",
+        wire::RejectionReason::NoSpace => "NoSpace",
+        wire::RejectionReason::Unknown => "Unknown",
+    }
+}
+
+/// The `gate` metric label for a refused annotation.
+pub(super) fn annotation_refusal_label(annotation: AnnotationKind) -> &'static str {
+    match annotation {
+        AnnotationKind::Approval(_) => "Consent",
+        AnnotationKind::Fence => "Fence",
+        AnnotationKind::Switchover => "Switchover",
+        AnnotationKind::AdoptVolumes | AnnotationKind::Unknown => "Annotation",
     }
 }

@@ -3,11 +3,11 @@
 //! Anything that could not be observed is `Seen::Unknown` rather than absent.
 
 mod agent;
-pub(crate) mod role_labels;
+pub(super) mod observer;
+mod role_labels;
 mod route;
 mod stored_topology;
 mod unused_pvcs;
-pub(crate) mod wait_clock;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

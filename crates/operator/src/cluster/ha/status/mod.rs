@@ -3,7 +3,7 @@
 //! The status has no continuously changing values, so a stable cluster causes no writes.
 //! `status.ha` is left unchanged; only `act` writes it.
 
-pub(crate) mod publish;
+pub(super) mod writer;
 
 use std::collections::BTreeMap;
 
@@ -39,7 +39,7 @@ pub(super) struct StatusInputs<'a> {
     /// The rollback archives of reachable instances with a readable volume.
     pub archives: &'a BTreeMap<Ordinal, Vec<wire::RollbackArchive>>,
     /// The results of the resources task.
-    pub findings: &'a ResourceReport,
+    pub resources: &'a ResourceReport,
     /// The results of the backup task.
     pub backup: &'a BackupReport,
     /// The current warnings and the latest repairs.
@@ -62,7 +62,7 @@ pub(super) fn build_status(
         observed,
         judgement,
         archives: _,
-        findings,
+        resources,
         backup,
         notices,
         switchover,
@@ -76,9 +76,9 @@ pub(super) fn build_status(
         .filter(|instance| instance.role.is_some())
         .count();
     let mut all = conditions::conditions(observed, judgement);
-    clear_ready_if_unreconciled(&mut all, &findings.conditions);
-    all.extend(findings.conditions.iter().cloned());
-    let observed_generation = findings.generation.or(previous.observed_generation);
+    clear_ready_if_unreconciled(&mut all, &resources.conditions);
+    all.extend(resources.conditions.iter().cloned());
+    let observed_generation = resources.generation.or(previous.observed_generation);
     let all = all
         .iter()
         .map(|it| to_kube_condition(it, &previous.conditions, observed_generation, now));
@@ -112,7 +112,7 @@ pub(super) fn build_status(
                 .collect(),
             Seen::Absent | Seen::Unknown(_) => previous.retained_volumes.clone(),
         },
-        on_deletion: findings
+        on_deletion: resources
             .on_deletion
             .clone()
             .or_else(|| previous.on_deletion.clone()),
@@ -245,7 +245,7 @@ fn status_message(inputs: &StatusInputs<'_>) -> String {
         observed,
         judgement,
         plan,
-        findings,
+        resources,
         backup,
         failure_message,
         ..
@@ -258,7 +258,7 @@ fn status_message(inputs: &StatusInputs<'_>) -> String {
     let blocker = blocker
         .filter(|blocker| *blocker != text)
         .map(str::to_owned);
-    let found = findings
+    let found = resources
         .abnormal_conditions()
         .map(|found| found.message.clone());
     let backup_problems = backup
@@ -384,6 +384,11 @@ fn to_kube_condition(
 pub(super) fn now() -> Time {
     let seconds = Timestamp::now().as_second();
     Time(Timestamp::from_second(seconds).unwrap_or_default())
+}
+
+/// Returns the current Unix time.
+pub(super) fn now_seconds() -> u64 {
+    u64::try_from(now().0.as_second()).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -1,0 +1,100 @@
+//! Holds back planned actions that failed recently or cannot succeed.
+
+use std::time::Duration;
+
+use katazuke_core::{Action, Observed, Plan, Situation};
+use tokio::time::Instant;
+
+use super::ExecutedAction;
+use super::backoff::CommandBackoff;
+use crate::cluster::ha::error::ActionError;
+use crate::cluster::terminating_namespace::{RejectionOccurrence, TerminatingNamespace};
+use crate::context::ResourceReport;
+
+/// The part of a plan that is executed now.
+pub(crate) struct DueActions {
+    pub actions: Vec<Action>,
+    /// Why another action is delayed.
+    pub delay_message: Option<String>,
+}
+
+#[derive(Default)]
+pub(in crate::cluster::ha) struct ActionDelays {
+    commands: CommandBackoff,
+    namespace: TerminatingNamespace,
+}
+
+impl ActionDelays {
+    pub(crate) fn reset_on_new_spec(&mut self, generation: Option<i64>) {
+        self.commands.reset_on_new_spec(generation);
+    }
+
+    pub(crate) fn due_actions(
+        &self,
+        observed: &Observed,
+        situation: Situation,
+        plan: &Plan,
+        resources: &ResourceReport,
+    ) -> DueActions {
+        let now = Instant::now();
+        let mut actions = match plan {
+            Plan::Do(actions) => actions.clone(),
+            Plan::Settled | Plan::Wait(_) | Plan::NeedsHuman(_) => Vec::new(),
+        };
+        let creates = |action: &Action| matches!(action, Action::CreateInstance { .. });
+        let mut namespace_message = None;
+        if resources.valid_spec.is_none() {
+            // The resources task reports the invalid spec.
+            actions.retain(|action| !creates(action));
+        } else if let Some((_, message)) = self.namespace.remaining_backoff(now)
+            && actions.iter().any(creates)
+        {
+            actions.retain(|action| !creates(action));
+            namespace_message = Some(message.to_owned());
+        }
+        let backoff_message =
+            self.commands
+                .remove_delayed_commands(observed, situation, &mut actions, now);
+        DueActions {
+            actions,
+            delay_message: backoff_message.or(namespace_message),
+        }
+    }
+
+    /// The time until the next backoff ends.
+    pub(crate) fn next_expiry(&self, now: Instant) -> Option<Duration> {
+        let namespace = self
+            .namespace
+            .remaining_backoff(now)
+            .map(|(delay, _)| delay);
+        self.commands
+            .next_expiry(now)
+            .into_iter()
+            .chain(namespace)
+            .min()
+    }
+
+    pub(super) fn record_success(&mut self, action: &Action) {
+        self.commands.record_success(action);
+    }
+
+    /// Starts or extends a backoff. Only a terminating namespace yields `Repeated`.
+    pub(super) fn record_failure(
+        &mut self,
+        observed: &Observed,
+        executed: &ExecutedAction<'_>,
+        message: &str,
+    ) -> RejectionOccurrence {
+        let at = executed.finished_at;
+        let error = executed.result.as_ref().err();
+        if error.is_none_or(ActionError::is_creation_rejected) {
+            self.commands
+                .record_failure(observed, executed.action, at, message);
+        }
+        if error.is_some_and(ActionError::is_namespace_terminating) {
+            self.namespace.record_rejection(at, message)
+        } else {
+            RejectionOccurrence::First
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Publishes the Events of a pass, and remembers what was reported so that nothing is repeated.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api::MySQLClusterStatus;
+use katazuke_core::Situation;
+use katazuke_core::conditions::{self, InstanceReport};
+use katazuke_core::record::Ordinal;
+use katazuke_core::requests::annotations;
+use katazuke_core::requests::approval::RejectedAnnotation;
+
+use super::approvals::rejected_annotation_event;
+use super::manual_fence::fenced_instances_from_status;
+use super::rollback_archives::{ArchiveEventContext, RollbackArchiveChange, archive_change_events};
+use super::situations::situation_change_event;
+use super::{HaEvent, InstanceEventState, instance_change_events, source_difference_event};
+use crate::cluster::ha::act::results::ActionResults;
+use crate::cluster::ha::decision::PassDecision;
+use crate::cluster::ha::managed_cluster::ManagedCluster;
+use crate::cluster::ha::metrics::ClusterMetrics;
+use crate::cluster::ha::notices::PublishedNotices;
+use crate::cluster::ha::status::now_seconds;
+use crate::context::{ResourceReport, object_reference};
+
+/// What was last reported. A new leader starts from the stored status.
+#[derive(Default)]
+pub(in crate::cluster::ha) struct EventReporter {
+    situation: Option<Situation>,
+    instances: BTreeMap<Ordinal, InstanceEventState>,
+    rejected_annotations: BTreeSet<RejectedAnnotation>,
+    /// Rollback archive changes that have an event but are not in the status yet.
+    archive_changes: BTreeSet<RollbackArchiveChange>,
+    source_difference: Option<String>,
+    notices: PublishedNotices,
+}
+
+impl EventReporter {
+    pub(crate) fn has_reported(&self) -> bool {
+        self.situation.is_some()
+    }
+
+    pub(crate) fn notices(&self) -> &PublishedNotices {
+        &self.notices
+    }
+
+    /// Publishes the events of the actions, then those for changes since the previous pass.
+    pub(crate) fn publish(
+        &mut self,
+        cluster: &ManagedCluster,
+        metrics: &ClusterMetrics,
+        decision: &PassDecision,
+        resources: &ResourceReport,
+        results: &ActionResults,
+    ) {
+        let observed = &decision.observed;
+        let reports = conditions::instance_reports(observed);
+        let stored = results.base.status.as_ref();
+        let changes = self.change_events(cluster, metrics, decision, resources, stored, &reports);
+        metrics.update_instances(observed, &reports);
+        let context = &cluster.context;
+        let regarding = object_reference(&*results.base);
+        for HaEvent { instance, event } in results.pending.events.iter().chain(&changes) {
+            context.events.publish(&regarding, event.clone());
+            let pod =
+                instance.and_then(|it| context.caches.pods.get(&cluster.key, &observed.name(it)));
+            if let Some(pod) = pod {
+                context
+                    .events
+                    .publish(&object_reference(&*pod), event.clone());
+            }
+        }
+    }
+
+    fn change_events(
+        &mut self,
+        cluster: &ManagedCluster,
+        metrics: &ClusterMetrics,
+        decision: &PassDecision,
+        resources: &ResourceReport,
+        stored: Option<&MySQLClusterStatus>,
+        reports: &[InstanceReport],
+    ) -> Vec<HaEvent> {
+        let PassDecision {
+            observed,
+            judgement,
+            archives,
+            notices,
+            ..
+        } = decision;
+        let instances = stored.map_or(&[][..], |status| &status.instances);
+        let previous = if let Some(previous) = self.situation {
+            Some(previous.as_str())
+        } else {
+            self.instances = fenced_instances_from_status(&cluster.key.name, instances);
+            self.notices = stored
+                .map(PublishedNotices::from_status)
+                .unwrap_or_default();
+            stored.and_then(|status| status.situation.as_deref())
+        };
+        let mut events = Vec::new();
+        events.extend(situation_change_event(previous, observed, judgement));
+        events.extend(instance_change_events(
+            observed,
+            reports,
+            &mut self.instances,
+        ));
+        events.extend(source_difference_event(
+            observed,
+            &mut self.source_difference,
+        ));
+        for rejection in self.new_rejected_annotations(decision, stored) {
+            metrics.count_rejected_annotation(rejection.kind);
+            events.push(rejected_annotation_event(&rejection));
+        }
+        let archive_context = ArchiveEventContext {
+            observed,
+            namespace: &cluster.key.namespace,
+            now_seconds: now_seconds(),
+            previous_instances: instances,
+        };
+        events.extend(archive_change_events(
+            &archive_context,
+            archives,
+            &mut self.archive_changes,
+        ));
+        events.extend(self.notices.update_warnings(observed, notices, resources));
+        events.extend(self.notices.update_repairs(observed, notices));
+        self.situation = Some(judgement.situation);
+        events
+    }
+
+    /// Returns each rejected annotation once. A new leader skips those that `status.why` mentions.
+    fn new_rejected_annotations(
+        &mut self,
+        decision: &PassDecision,
+        stored: Option<&MySQLClusterStatus>,
+    ) -> Vec<RejectedAnnotation> {
+        let rejected: BTreeSet<RejectedAnnotation> =
+            annotations::rejected_annotations(&decision.observed, decision.judgement.situation)
+                .into_iter()
+                .collect();
+        let stored_why = stored
+            .filter(|_| !self.has_reported())
+            .and_then(|status| status.why.as_ref());
+        let new = rejected
+            .difference(&self.rejected_annotations)
+            .filter(|rejection| stored_why.is_none_or(|why| !why.contains(&rejection.reason)))
+            .cloned()
+            .collect();
+        self.rejected_annotations = rejected;
+        new
+    }
+}

@@ -1,0 +1,116 @@
+//! What a snapshot needs from earlier passes: timers, rejected commands and written role labels.
+
+use std::collections::BTreeMap;
+
+use api::MySQLCluster;
+use katazuke_core::observed::RejectedCommand;
+use katazuke_core::record::Ordinal;
+use katazuke_core::waits::WaitTimers;
+use katazuke_core::{Action, Observed};
+use tokio::time::Instant;
+
+use super::role_labels::RoleLabelCache;
+use super::{SnapshotInputs, observe};
+use crate::agents::{AgentPool, AgentSnapshot};
+use crate::cluster::ha::act::{ActionOutcome, ExecutedAction};
+use crate::cluster::ha::managed_cluster::ManagedCluster;
+use crate::cluster::ha::status::now_seconds;
+use crate::cluster::record::{RecordParseError, read_ha_record};
+use crate::context::ResourceReport;
+
+pub(in crate::cluster::ha) struct Observer {
+    /// The origin of the monotonic time in `waits`. The timers restart on a leader change.
+    started_at: Instant,
+    waits: WaitTimers,
+    refusals: BTreeMap<Ordinal, RejectedCommand>,
+    role_labels: RoleLabelCache,
+}
+
+impl Observer {
+    pub(crate) fn new() -> Self {
+        Self {
+            started_at: Instant::now(),
+            waits: WaitTimers::default(),
+            refusals: BTreeMap::new(),
+            role_labels: RoleLabelCache::default(),
+        }
+    }
+
+    pub(crate) fn observe(
+        &self,
+        cluster: &ManagedCluster,
+        base: &MySQLCluster,
+        agents: &AgentPool,
+        agent_snapshots: &BTreeMap<Ordinal, AgentSnapshot>,
+        resources: &ResourceReport,
+    ) -> Result<Observed, RecordParseError> {
+        let caches = &cluster.context.caches;
+        let record = read_ha_record(base)?;
+        Ok(observe(&SnapshotInputs {
+            cluster: base,
+            record: record.clone(),
+            agent_snapshots,
+            milliseconds_without_link: agents.milliseconds_without_link(Instant::now()),
+            pods: caches
+                .pods
+                .is_synced()
+                .then(|| caches.pods.for_cluster(&cluster.key)),
+            pvcs: caches
+                .pvcs
+                .is_synced()
+                .then(|| caches.pvcs.for_cluster(&cluster.key)),
+            slices: caches.endpoint_slices.for_cluster(&cluster.key),
+            node: &|name| caches.node(name),
+            is_outdated: &|ordinal, pod| {
+                let spec = resources.valid_spec.as_ref();
+                let generation = record.generation(ordinal);
+                spec.is_some_and(|spec| spec.is_outdated(ordinal, generation, pod))
+            },
+            storage: resources
+                .valid_spec
+                .as_ref()
+                .map(|it| &it.cluster().storage),
+            event_messages: &resources.event_messages,
+            role_labels: &self.role_labels,
+            waits: self.waits.elapsed(self.now_milliseconds()),
+            refusals: &self.refusals,
+            now_seconds: now_seconds(),
+        }))
+    }
+
+    /// Starts and stops the timers according to the snapshot that the pass acts on.
+    pub(crate) fn update_waits(&mut self, observed: &Observed) {
+        self.waits.update(observed, self.now_milliseconds());
+    }
+
+    pub(crate) fn record_result(&mut self, observed: &Observed, executed: &ExecutedAction<'_>) {
+        match (executed.action, &executed.result) {
+            (
+                Action::SendCommand { to, command, .. },
+                Ok(ActionOutcome::Refused { message, .. }),
+            ) => {
+                let refusal = RejectedCommand {
+                    command: command.name().to_owned(),
+                    version: observed.record.version,
+                    message: message.clone(),
+                };
+                self.refusals.insert(*to, refusal);
+            }
+            (Action::SendCommand { to, .. }, Ok(ActionOutcome::Done | ActionOutcome::Started)) => {
+                self.refusals.remove(to);
+            }
+            (
+                Action::SetRoleLabel { ordinal, role },
+                Ok(ActionOutcome::RoleLabelSet { version, .. }),
+            ) => {
+                self.role_labels
+                    .record_write(observed, *ordinal, *role, version.as_deref());
+            }
+            _ => {}
+        }
+    }
+
+    fn now_milliseconds(&self) -> u64 {
+        u64::try_from(self.started_at.elapsed().as_millis()).unwrap_or(u64::MAX)
+    }
+}
