@@ -18,8 +18,10 @@ pub mod pass;
 mod password;
 pub mod pki;
 pub mod platform;
+mod restart;
 mod run;
 mod sql_objects;
+mod supervisor;
 mod watches;
 
 pub use run::{Dependencies, Options, main, run, run_with};

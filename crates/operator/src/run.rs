@@ -15,16 +15,20 @@ use kube::Client;
 use kube::client::ClientBuilder;
 use leader::{CurrentTerm, LeaderElector, LeaderOnlyLayer, LeaderTerm, ProcessError, process};
 use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use wire::operator_fault;
 
+use crate::agents::ConnectionPacer;
+use crate::cluster::crd_check::CrdSchemaCheck;
+use crate::cluster::explain::PassExplanations;
 use crate::cluster::resources::GameDayMode;
+use crate::cluster::service_name_locks::ServiceNameLocks;
 use crate::cluster::shard::Shard;
-use crate::cluster::supervisor::{self, ReconcileTrigger};
 use crate::cluster::{crd_check, explain};
-use crate::context::{Context, ContextParams};
+use crate::context::{Caches, Context};
 use crate::crd_protection;
 use crate::events::EventPublisher;
 use crate::faults::{self, FaultInjector};
@@ -32,8 +36,11 @@ use crate::health;
 use crate::k8s::budget::{ApiBudget, PriorityHandle};
 use crate::metrics::Metrics;
 use crate::platform::PlatformOptions;
+use crate::supervisor::{self, ReconcileTrigger};
 use crate::watches::start_watches;
 
+/// Applies to the reconciliation of owned objects only. HA passes are not limited.
+const MAX_CONCURRENT_RECONCILES: usize = 16;
 /// How often to check at startup whether the caches are synced.
 const CACHE_SYNC_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -157,7 +164,6 @@ pub struct Dependencies {
     pub lease: Option<(Client, Handle)>,
     /// The client's fault injector. `None` unless operator faults are enabled.
     pub fault_injector: Option<FaultInjector>,
-    /// Opens connections to agents.
     pub dialer: Arc<dyn Dialer>,
     /// Changes the log filter at run time.
     pub level: logs::LogLevelHandle,
@@ -183,7 +189,13 @@ pub async fn run_with(
     let budgeted = budget.client(&PriorityHandle::default());
     let (events, publisher) = EventPublisher::new(budgeted.clone(), options.identity.clone());
     background.spawn(publisher);
-    let context = Context::new(ContextParams {
+    let context = Arc::new(Context {
+        caches: Caches::new(),
+        pacer: ConnectionPacer::default(),
+        explanations: PassExplanations::default(),
+        crd_check: CrdSchemaCheck::default(),
+        reconcile_permits: Semaphore::new(MAX_CONCURRENT_RECONCILES),
+        service_name_locks: ServiceNameLocks::default(),
         client: budgeted,
         budget,
         shard: options.shard.clone(),
@@ -216,8 +228,8 @@ pub async fn run_with(
     while !wait_for_cache_sync(&context, &stop).await {
         tracing::warn!("still waiting for the watch caches to sync");
     }
-    let lease = lease.unwrap_or((client, Handle::current()));
-    run_leader_terms(&context, &options, &trigger, lease, &stop).await;
+    let (lease_client, runtime) = lease.unwrap_or((client, Handle::current()));
+    run_leader_terms(&context, &options, &trigger, lease_client, runtime, &stop).await;
     tracing::info!("operator stopped");
     Ok(())
 }
@@ -227,7 +239,8 @@ async fn run_leader_terms(
     context: &Arc<Context>,
     options: &Options,
     trigger: &ReconcileTrigger,
-    (client, runtime): (Client, Handle),
+    client: Client,
+    runtime: Handle,
     stop: &CancellationToken,
 ) {
     let name = options.shard.lease_name();

@@ -12,12 +12,12 @@ use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 
 use crate::cluster::label_repair::LabelRepairer;
-use crate::cluster::supervisor::ReconcileTrigger;
 use crate::context::{Caches, Context};
 use crate::k8s::cache::{
     Cache, ClusterKey, LiveLookup, LookupFn, run_reflector, trust_delete_events,
 };
 use crate::k8s::labels;
+use crate::supervisor::ReconcileTrigger;
 
 /// `client` is outside the API budget, because a waiting lookup would block its watch.
 pub(crate) fn start_watches(

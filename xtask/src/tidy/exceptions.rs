@@ -9,7 +9,7 @@ use super::tree::SourceTree;
 const SLEEPING_TESTS: [(&str, &str); 8] = [
     ("crates/logs/src/level.rs", "time is paused in these tests"),
     (
-        "crates/operator/src/cluster/supervisor.rs",
+        "crates/operator/src/restart.rs",
         "time is paused in that test",
     ),
     (

@@ -148,7 +148,6 @@ pub struct AgentPool {
 }
 
 impl AgentPool {
-    /// Creates a pool with no links.
     pub fn new(
         trigger: PassTrigger,
         term: CurrentTerm,

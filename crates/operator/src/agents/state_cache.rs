@@ -69,7 +69,6 @@ pub enum AgentSnapshot {
 /// The state of a reachable agent.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ReachableAgent {
-    /// The reported state.
     pub state: AgentState,
     /// Time since the state last changed.
     pub unchanged_milliseconds: u64,

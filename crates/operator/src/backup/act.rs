@@ -79,7 +79,6 @@ impl Step {
     }
 }
 
-/// A failed step.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum StepError {
     #[error("failed to {operation}: {n}", n = api_error_message(source))]

@@ -11,11 +11,11 @@ use super::job::POD_NOT_STARTED;
 use super::plan::{BackupSnapshot, JOB_NOT_CREATED, finished_at, start_blocker};
 use super::record_status::verification_status;
 use super::report::{
-    BackupReport, ConditionState, condition_status, is_false, sentence, to_seconds, to_time,
-    to_timestamp,
+    ConditionState, condition_status, is_false, sentence, to_seconds, to_time, to_timestamp,
 };
 use super::schedule::Schedule;
 use super::series::stored_series;
+use crate::context::backup::BackupReport;
 use crate::metrics::BackupValues;
 
 /// How many backups the status lists.

@@ -15,10 +15,11 @@ use super::archiving::ArchiverHistory;
 use super::conditions;
 use super::observe::Observer;
 use super::plan::{BackupSnapshot, plan_backups, plan_without_spec};
-use super::report::{BackupReport, ConditionState, condition_status, is_false};
+use super::report::{ConditionState, condition_status, is_false};
 use super::restore::{self, RestoreSnapshot, plan_restore};
 use super::schedule::{self, Schedule};
 use crate::cluster::ordinal::parse_ordinal;
+use crate::context::backup::BackupReport;
 use crate::context::{Context, SharedClusterState};
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::cache::ClusterKey;
@@ -274,8 +275,11 @@ impl BackupReconciler {
 
     /// Hands the report to the HA task, and publishes the metrics and Events.
     fn publish(&self, executor: &StepExecutor<'_>, pass: &mut Pass) {
-        let conditions = pass.report.conditions.iter();
-        let known = conditions.filter_map(|it| Some((it.type_.clone(), condition_status(it)?)));
+        let known = pass
+            .report
+            .conditions
+            .iter()
+            .filter_map(|it| Some((it.type_.clone(), condition_status(it)?)));
         self.context
             .metrics
             .backup

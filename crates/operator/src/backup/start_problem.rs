@@ -64,8 +64,10 @@ pub(super) fn diagnose<'a>(
 
 /// A container that has exited may work after its restart.
 fn has_run(pod: &Pod) -> bool {
-    let statuses = pod.status.iter();
-    let containers = statuses.flat_map(|it| it.container_statuses.iter().flatten());
+    let containers = pod
+        .status
+        .iter()
+        .flat_map(|it| it.container_statuses.iter().flatten());
     let mut states = containers.flat_map(|it| it.state.iter().chain(&it.last_state));
     states.any(|state| state.terminated.is_some())
 }

@@ -73,13 +73,14 @@ pub(super) fn is_adopted_pvc(cluster: &MySQLCluster, pvc: &PersistentVolumeClaim
         return false;
     };
     let is_recorded = |record: &HaRecord| {
-        pvc_identity(cluster, pvc).is_some_and(|identity| is_member_volume(record, identity))
+        pvc_identity(cluster, pvc)
+            .is_some_and(|(ordinal, generation)| is_member_volume(record, ordinal, generation))
     };
     specified_uid(cluster) == Some(uid)
         || (annotated_uid(cluster) == Some(uid) && ha_record(cluster).is_none_or(is_recorded))
 }
 
-fn is_member_volume(record: &HaRecord, (ordinal, generation): (u32, u32)) -> bool {
+fn is_member_volume(record: &HaRecord, ordinal: u32, generation: u32) -> bool {
     let volume = record.volumes.iter().find(|it| it.ordinal == ordinal);
     let is_member = record.primary.iter().any(|it| it.ordinal == ordinal)
         || record.ackers.iter().any(|it| it.ordinal == ordinal);

@@ -13,12 +13,10 @@ use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
-use crate::metrics::ErrorStep;
+use crate::metrics::{ErrorStep, OUTDATED_CRD_REASON};
 
 /// The OpenAPI schema of the API group, readable by any authenticated user.
 const OPENAPI_PATH: &str = "/openapi/v3/apis/mysql.katazuke.dev/v1alpha1";
-/// The `reason` label of the error counter while the installed CRD is outdated.
-pub(crate) const OUTDATED_CRD_REASON: &str = "DefinitionOlder";
 /// How often an outdated CRD is checked again.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Attempts, one per second, while the API server is unavailable before the first term. Later terms
@@ -56,7 +54,6 @@ pub struct CrdSchemaCheck(Mutex<CrdState>);
 /// The state of the installed CRD.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum CrdState {
-    /// Not checked yet.
     #[default]
     Unchecked,
     /// The CRD has every field, or its schema is unavailable.
@@ -66,7 +63,6 @@ pub enum CrdState {
 }
 
 impl CrdSchemaCheck {
-    /// Returns the latest result.
     pub fn state(&self) -> CrdState {
         let current = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         current.clone()

@@ -19,7 +19,7 @@ use crate::events::{ClusterEvent, EventReason};
 const CHECK_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Runs until it is dropped. `namespace` holds the Leases.
-pub(super) async fn report_inactive_shards(context: Arc<Context>, namespace: String) {
+pub(crate) async fn report_inactive_shards(context: Arc<Context>, namespace: String) {
     let leases: Api<Lease> = Api::namespaced(context.client.clone(), &namespace);
     let mut previous: BTreeMap<Shard, Option<String>> = BTreeMap::new();
     loop {
@@ -50,7 +50,8 @@ pub(super) async fn report_inactive_shards(context: Arc<Context>, namespace: Str
 }
 
 fn clusters_by_named_shard(context: &Context) -> BTreeMap<Shard, Vec<Arc<MySQLCluster>>> {
-    let (cache, mut shards) = (&context.caches.clusters, BTreeMap::<_, Vec<_>>::new());
+    let cache = &context.caches.clusters;
+    let mut shards = BTreeMap::<_, Vec<_>>::new();
     for cluster in cache.keys().iter().filter_map(|it| cache.get(it, &it.name)) {
         shards.entry(Shard::of(&cluster)).or_default().push(cluster);
     }

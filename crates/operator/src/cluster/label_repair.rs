@@ -37,7 +37,6 @@ type Labels = BTreeMap<String, String>;
 /// Restores identity labels when a watch sees them change. Cheap to clone.
 #[derive(Clone)]
 pub struct LabelRepairer {
-    /// The Kubernetes client.
     pub client: Client,
     /// Only the leader writes.
     pub term: CurrentTerm,

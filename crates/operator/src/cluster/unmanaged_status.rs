@@ -58,8 +58,9 @@ fn conditions(cluster: &Value, reason: &str, why: &str) -> Vec<Value> {
             "lastTransitionTime": jiff::Timestamp::now().strftime("%FT%TZ").to_string(),
         })
     });
-    let stored = cluster["status"]["conditions"].as_array().into_iter();
-    let others = stored
+    let others = cluster["status"]["conditions"]
+        .as_array()
+        .into_iter()
         .flatten()
         .filter(|condition| !OVERRIDDEN.iter().any(|kind| condition["type"] == *kind));
     overrides.into_iter().chain(others.cloned()).collect()

@@ -21,7 +21,7 @@ const REASON: &str = "ObjectUnreadable";
 const ERROR_CHARS_MAX: usize = 300;
 
 /// Runs until it is dropped. Each error of an object is reported once per leadership term.
-pub(super) async fn report_unreadable_objects(context: Arc<Context>) {
+pub(crate) async fn report_unreadable_objects(context: Arc<Context>) {
     let mut reported = BTreeSet::new();
     let mut in_status = BTreeSet::new();
     loop {

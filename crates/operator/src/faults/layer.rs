@@ -23,7 +23,6 @@ const RESPONSE_DELAY: Duration = Duration::from_secs(3);
 enum RequestFault {
     /// The request is not sent and fails with this status code and reason.
     Reject(u16, &'static str),
-    /// The response is delayed.
     Delay,
     /// The process crashes before sending the request.
     CrashBefore,

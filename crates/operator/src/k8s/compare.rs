@@ -29,12 +29,7 @@ fn compare(live: &Value, desired: &Value, path: &str, found: &mut Vec<String>) {
     let same = match (live, desired) {
         (Value::Object(live), Value::Object(desired)) => {
             for (key, desired) in desired {
-                compare_field(
-                    live,
-                    (key.as_str(), desired),
-                    &format!("{path}.{key}"),
-                    found,
-                );
+                compare_field(live, key, desired, &format!("{path}.{key}"), found);
             }
             return;
         }
@@ -48,7 +43,8 @@ fn compare(live: &Value, desired: &Value, path: &str, found: &mut Vec<String>) {
 
 fn compare_field(
     live: &Map<String, Value>,
-    (key, desired): (&str, &Value),
+    key: &str,
+    desired: &Value,
     path: &str,
     found: &mut Vec<String>,
 ) {

@@ -28,9 +28,7 @@ impl ConflictingField {
 /// Conflicting fields of one object that were resolved the same way.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ApplyConflict {
-    /// Kind of the object.
     pub kind: &'static str,
-    /// Name of the object.
     pub name: String,
     pub fields: Vec<ConflictingField>,
     /// Whether the operator took over the fields or yielded them.

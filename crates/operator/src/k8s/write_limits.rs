@@ -7,16 +7,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use http::Method;
 use kube::{Resource, ResourceExt};
-use leader::WriteObserver;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::ConstGauge;
 use tokio::time::Instant;
-
-use crate::metrics::{Metrics, WriteLabels};
 
 /// The sliding window for all limits.
 const RATE_LIMIT_WINDOW: Duration = Duration::from_mins(1);
@@ -112,7 +108,7 @@ impl WriteRateLimiter {
     }
 
     /// Returns the write counts within the window and evicts objects that have none.
-    fn recent_counts(&self, now: Instant) -> Vec<(ObjectPath, usize)> {
+    pub(crate) fn recent_counts(&self, now: Instant) -> Vec<(ObjectPath, usize)> {
         let mut all = self.lock();
         all.retain(|_, written| {
             evict_expired(written, now);
@@ -134,31 +130,6 @@ fn evict_expired(written: &mut VecDeque<Instant>, now: Instant) {
     let is_old = |at: &Instant| now.saturating_duration_since(*at) >= RATE_LIMIT_WINDOW;
     while written.front().is_some_and(is_old) {
         written.pop_front();
-    }
-}
-
-/// Leases are renewed every few seconds, and an Event series updates one object repeatedly.
-const UNCOUNTED_RESOURCES: [&str; 2] = ["leases", "events"];
-
-impl WriteObserver for Metrics {
-    fn on_write_request(&self, verb: &Method, resource: &str) {
-        let labels = WriteLabels {
-            verb: verb.as_str().to_owned(),
-            resource: resource.to_owned(),
-        };
-        self.api_writes.get_or_create(&labels).inc();
-    }
-
-    fn on_object_written(&self, resource: &str, namespace: &str, name: &str) {
-        if UNCOUNTED_RESOURCES.contains(&resource) {
-            return;
-        }
-        let object = ObjectPath {
-            namespace: namespace.to_owned(),
-            resource: resource.to_owned(),
-            name: name.to_owned(),
-        };
-        self.writes.record_write(object, Instant::now());
     }
 }
 
@@ -229,15 +200,5 @@ mod tests {
                 Some(RATE_LIMIT_WINDOW)
             );
         }
-    }
-
-    #[test]
-    fn leases_and_events_are_not_counted() {
-        let metrics = Metrics::new();
-        for resource in ["leases", "events", "services"] {
-            metrics.on_object_written(resource, "db", "shop");
-        }
-        let counted = metrics.writes.recent_counts(Instant::now());
-        assert_eq!(counted, [(object("services"), 1)]);
     }
 }

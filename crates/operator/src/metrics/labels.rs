@@ -2,12 +2,9 @@
 
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue, LabelValueEncoder};
 
-/// Identifies a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, EncodeLabelSet)]
 pub struct ClusterLabels {
-    /// The MySQLCluster's namespace.
     pub namespace: String,
-    /// The MySQLCluster's name.
     pub cluster: String,
 }
 
@@ -20,7 +17,6 @@ pub struct ConditionLabels {
     pub status: &'static str,
 }
 
-/// Identifies an instance.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, EncodeLabelSet)]
 pub struct InstanceLabels {
     /// `<cluster>-<ordinal>`.
@@ -32,16 +28,12 @@ pub struct InstanceLabels {
 pub struct RoleLabels {
     /// `<cluster>-<ordinal>`.
     pub instance: String,
-    /// `Primary` or `Replica`.
     pub role: RoleLabel,
 }
 
-/// Role of an instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RoleLabel {
-    /// Accepts writes.
     Primary,
-    /// Serves reads.
     Replica,
 }
 
@@ -55,7 +47,6 @@ impl EncodeLabelValue for RoleLabel {
     }
 }
 
-/// Identifies a transition step.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, EncodeLabelSet)]
 pub struct StepLabels {
     /// `Failover`, `Switchover` or `Reconfigure`.
@@ -82,14 +73,12 @@ pub struct WriteLabels {
     pub resource: String,
 }
 
-/// Labels for command latency.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct CommandLabels {
     /// The command name.
     pub act: &'static str,
 }
 
-/// Labels for command outcomes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct CommandOutcomeLabels {
     /// The command name.
@@ -110,7 +99,6 @@ pub struct ErrorLabels {
 /// Labels for a field ownership conflict.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ConflictLabels {
-    /// Kind of the object.
     pub kind: &'static str,
     /// The path of the conflicting field.
     pub field: String,

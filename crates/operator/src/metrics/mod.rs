@@ -7,6 +7,7 @@ mod conditions;
 mod labels;
 mod per_cluster;
 mod situations;
+mod writes;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -31,6 +32,9 @@ pub use per_cluster::PerClusterFamily;
 pub use situations::SituationMetrics;
 
 type SecondsGauge = Gauge<f64, AtomicU64>;
+
+/// The `reason` label of the error counter while the installed CRD is outdated.
+pub(crate) const OUTDATED_CRD_REASON: &str = "DefinitionOlder";
 
 /// All operator metrics and their registry.
 pub struct Metrics {
@@ -59,9 +63,7 @@ pub struct Metrics {
     pub unused_pvcs: Family<ClusterLabels, Gauge>,
     /// HA record updates that reduced the number of semi-sync replicas under the same primary (R5).
     pub ackers_removed: Family<ClusterLabels, Counter>,
-    /// Completed failovers.
     pub failovers: Family<ClusterLabels, Counter>,
-    /// Completed switchovers.
     pub switchovers: Family<ClusterLabels, Counter>,
     /// Write downtime per failover or switchover.
     pub write_gap: Family<ClusterLabels, Histogram>,
@@ -85,7 +87,6 @@ pub struct Metrics {
     pub pass_duration: Histogram,
     /// How long a reconciliation of owned objects took.
     pub reconcile_duration: Histogram,
-    /// Agent command latency.
     pub command_duration: Family<CommandLabels, Histogram>,
     /// Agent commands by outcome.
     pub commands: Family<CommandOutcomeLabels, Counter>,

@@ -262,7 +262,7 @@ fn metrics_match_baseline() {
         ErrorStep::HaPass,
         ErrorStep::Action,
     ] {
-        metrics.count_error(step, crate::cluster::crd_check::OUTDATED_CRD_REASON);
+        metrics.count_error(step, super::OUTDATED_CRD_REASON);
     }
     compat::assert_lines(
         "metrics/operator.txt",

@@ -27,7 +27,6 @@ const CLOCK_TOLERANCE: Duration = Duration::minutes(10);
 #[derive(Clone, PartialEq, Eq)]
 pub struct CertificateAndKey {
     pub certificate: String,
-    /// The private key.
     pub key: String,
 }
 
@@ -127,7 +126,8 @@ pub fn issue_operator_certificate(
     issue_client_certificate(
         ca,
         OPERATOR_COMMON_NAME,
-        (now, OPERATOR_CERTIFICATE_VALIDITY),
+        now,
+        OPERATOR_CERTIFICATE_VALIDITY,
         to_error,
     )
 }
@@ -141,12 +141,7 @@ pub fn issue_game_day_certificate(
         subject: "the game day client certificate",
         source,
     };
-    issue_client_certificate(
-        ca,
-        GAMEDAY_COMMON_NAME,
-        (now, CERTIFICATE_VALIDITY),
-        to_error,
-    )
+    issue_client_certificate(ca, GAMEDAY_COMMON_NAME, now, CERTIFICATE_VALIDITY, to_error)
 }
 
 /// Issues the client certificate of the archiver and backup Jobs. mysqld compares the whole
@@ -176,7 +171,8 @@ pub fn issue_backup_certificate(
 fn issue_client_certificate(
     ca: &CertificateAndKey,
     common_name: &str,
-    (now, validity): (OffsetDateTime, Duration),
+    now: OffsetDateTime,
+    validity: Duration,
     to_error: impl Fn(rcgen::Error) -> PkiError + Copy,
 ) -> Result<CertificateAndKey, PkiError> {
     let mut params = CertificateParams::new(Vec::new()).map_err(to_error)?;

@@ -9,7 +9,7 @@ use wire::sql_object::{
 use super::agents::unexpected_response;
 use super::readiness::{Problem, Readiness, Reason};
 use super::reconcile::Pass;
-use super::secrets::invalid_reference;
+use super::secrets::{self, invalid_reference};
 
 pub(super) async fn ensure(
     pass: &mut Pass<'_>,
@@ -44,8 +44,12 @@ async fn send(
 
 async fn read_script(pass: &Pass<'_>, spec: &InitSqlSpec) -> Result<InitScript, Problem> {
     let (kind, reference, text) = match (&spec.secret_key_ref, &spec.config_map_key_ref) {
-        (Some(key), _) => ("Secret", key, pass.read_secret_key(key).await?),
-        (None, Some(key)) => ("ConfigMap", key, pass.read_config_map_key(key).await?),
+        (Some(key), _) => ("Secret", key, secrets::read_secret_key(pass, key).await?),
+        (None, Some(key)) => (
+            "ConfigMap",
+            key,
+            secrets::read_config_map_key(pass, key).await?,
+        ),
         (None, None) => {
             let message = "spec.initSQL has no source. Set configMapKeyRef or secretKeyRef.";
             return Err(Problem::new(Reason::InvalidReference, message));

@@ -22,11 +22,9 @@ use std::sync::Arc;
 use tokio::sync::Notify;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::cluster::supervisor::restart_on_panic;
 use crate::context::Context;
 use crate::k8s::cache::ClusterKey;
-
-pub(crate) use resource::key_by_cluster;
+use crate::restart::restart_on_panic;
 
 /// The tasks of one leadership term, aborted on drop.
 pub(crate) struct SqlObjectController {

@@ -12,7 +12,6 @@ use wire::sql_object::Operation;
 use super::readiness::{Problem, Readiness};
 use super::reconcile::Pass;
 use super::{database, user};
-use crate::k8s::cache::ClusterKey;
 
 /// A resource that declares an object in MySQL.
 pub(crate) trait SqlResource:
@@ -57,14 +56,6 @@ pub(crate) trait SqlResource:
     fn is_deleting(&self) -> bool {
         self.meta().deletion_timestamp.is_some()
     }
-}
-
-/// Keys a resource by the cluster that it names.
-pub(crate) fn key_by_cluster<K: SqlResource>(resource: &K) -> Option<ClusterKey> {
-    Some(ClusterKey {
-        namespace: resource.namespace()?,
-        name: resource.cluster().to_owned(),
-    })
 }
 
 impl SqlResource for MySQLDatabase {

@@ -25,87 +25,95 @@ pub(super) fn invalid_reference(kind: &str, reference: &KeyRef, defect: &str) ->
 
 const MISSING: &str = "does not exist or is not UTF-8";
 
-impl Pass<'_> {
-    pub(super) async fn read_secret_key(&self, reference: &KeyRef) -> Result<String, Problem> {
-        let secret = self.get::<Secret>(&reference.name).await?;
-        let text = secret.and_then(|secret| secret_text(&secret, &reference.key));
-        text.ok_or_else(|| invalid_reference("Secret", reference, MISSING))
-    }
+pub(super) async fn read_secret_key(
+    pass: &Pass<'_>,
+    reference: &KeyRef,
+) -> Result<String, Problem> {
+    let secret = pass.get::<Secret>(&reference.name).await?;
+    let text = secret.and_then(|secret| secret_text(&secret, &reference.key));
+    text.ok_or_else(|| invalid_reference("Secret", reference, MISSING))
+}
 
-    pub(super) async fn read_config_map_key(&self, reference: &KeyRef) -> Result<String, Problem> {
-        let config_map = self.get::<ConfigMap>(&reference.name).await?;
-        let text = config_map.and_then(|it| it.data?.remove(&reference.key));
-        text.ok_or_else(|| invalid_reference("ConfigMap", reference, MISSING))
-    }
+pub(super) async fn read_config_map_key(
+    pass: &Pass<'_>,
+    reference: &KeyRef,
+) -> Result<String, Problem> {
+    let config_map = pass.get::<ConfigMap>(&reference.name).await?;
+    let text = config_map.and_then(|it| it.data?.remove(&reference.key));
+    text.ok_or_else(|| invalid_reference("ConfigMap", reference, MISSING))
+}
 
-    /// Fails if a Secret of this name belongs to someone else.
-    pub(super) async fn read_owned_secret(
-        &self,
-        user: &MySQLUser,
-        name: &str,
-    ) -> Result<Option<Secret>, Problem> {
-        match self.get::<Secret>(name).await? {
-            Some(secret) if !belongs_to(&secret, user) => {
-                let message = format!(
-                    "Secret {name} exists and does not belong to this MySQLUser. The account is \
-                     left unchanged. Delete the Secret, or rename this resource."
-                );
-                Err(Problem::new(Reason::SecretConflict, message))
-            }
-            secret => Ok(secret),
+/// Fails if a Secret of this name belongs to someone else.
+pub(super) async fn read_owned_secret(
+    pass: &Pass<'_>,
+    user: &MySQLUser,
+    name: &str,
+) -> Result<Option<Secret>, Problem> {
+    match pass.get::<Secret>(name).await? {
+        Some(secret) if !belongs_to(&secret, user) => {
+            let message = format!(
+                "Secret {name} exists and does not belong to this MySQLUser. The account is \
+                 left unchanged. Delete the Secret, or rename this resource."
+            );
+            Err(Problem::new(Reason::SecretConflict, message))
         }
+        secret => Ok(secret),
     }
+}
 
-    /// Writes only if `live` differs, and only if the Secret has not changed since it was read.
-    pub(super) async fn apply_secret(
-        &self,
-        mut desired: Secret,
-        live: Option<&Secret>,
-    ) -> Result<(), Problem> {
-        let mut params = PatchParams::apply(FieldManager::SqlObjects.name());
-        if let Some(live) = live {
-            if is_current(live, &desired) {
-                return Ok(());
-            }
-            desired.metadata.resource_version = live.resource_version();
-            params = params.force();
-        }
-        let api = self.api::<Secret>();
-        let name = desired.name_any();
-        let applied = api
-            .patch(&name, &params, &Patch::Apply(&desired))
-            .await
-            .map_err(|error| Problem::api(&format!("write Secret {name}"), &error))?;
-        // An apply leaves the annotation if another manager also owns it, as after a restore.
-        if applied.annotations().contains_key(ROTATED_AT_ANNOTATION)
-            && !desired.annotations().contains_key(ROTATED_AT_ANNOTATION)
-        {
-            let patch = serde_json::json!({"metadata": {
-                "resourceVersion": applied.resource_version(),
-                "annotations": {ROTATED_AT_ANNOTATION: null},
-            }});
-            let params = PatchParams::apply(FieldManager::SqlObjects.name());
-            let patched = api.patch(&name, &params, &Patch::Merge(patch)).await;
-            patched.map_err(|error| Problem::api(&format!("write Secret {name}"), &error))?;
-        }
-        Ok(())
-    }
-
-    /// Deletes a cached Secret of the user if it is unchanged.
-    pub(super) async fn delete_secret(&self, user: &MySQLUser, name: &str) -> Result<(), Problem> {
-        let cached = self.context.caches.secrets.get(self.key, name);
-        let Some(secret) = cached.filter(|secret| belongs_to(secret, user)) else {
+/// Writes only if `live` differs, and only if the Secret has not changed since it was read.
+pub(super) async fn apply_secret(
+    pass: &Pass<'_>,
+    mut desired: Secret,
+    live: Option<&Secret>,
+) -> Result<(), Problem> {
+    let mut params = PatchParams::apply(FieldManager::SqlObjects.name());
+    if let Some(live) = live {
+        if is_current(live, &desired) {
             return Ok(());
-        };
-        let params = DeleteParams::default().preconditions(Preconditions {
-            uid: secret.uid(),
-            resource_version: secret.resource_version(),
-        });
-        match self.api::<Secret>().delete(name, &params).await {
-            Ok(_) => Ok(()),
-            Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),
-            Err(error) => Err(Problem::api(&format!("delete Secret {name}"), &error)),
         }
+        desired.metadata.resource_version = live.resource_version();
+        params = params.force();
+    }
+    let api = pass.api::<Secret>();
+    let name = desired.name_any();
+    let applied = api
+        .patch(&name, &params, &Patch::Apply(&desired))
+        .await
+        .map_err(|error| Problem::api(&format!("write Secret {name}"), &error))?;
+    // An apply leaves the annotation if another manager also owns it, as after a restore.
+    if applied.annotations().contains_key(ROTATED_AT_ANNOTATION)
+        && !desired.annotations().contains_key(ROTATED_AT_ANNOTATION)
+    {
+        let patch = serde_json::json!({"metadata": {
+            "resourceVersion": applied.resource_version(),
+            "annotations": {ROTATED_AT_ANNOTATION: null},
+        }});
+        let params = PatchParams::apply(FieldManager::SqlObjects.name());
+        let patched = api.patch(&name, &params, &Patch::Merge(patch)).await;
+        patched.map_err(|error| Problem::api(&format!("write Secret {name}"), &error))?;
+    }
+    Ok(())
+}
+
+/// Deletes a cached Secret of the user if it is unchanged.
+pub(super) async fn delete_secret(
+    pass: &Pass<'_>,
+    user: &MySQLUser,
+    name: &str,
+) -> Result<(), Problem> {
+    let cached = pass.context.caches.secrets.get(pass.key, name);
+    let Some(secret) = cached.filter(|secret| belongs_to(secret, user)) else {
+        return Ok(());
+    };
+    let params = DeleteParams::default().preconditions(Preconditions {
+        uid: secret.uid(),
+        resource_version: secret.resource_version(),
+    });
+    match pass.api::<Secret>().delete(name, &params).await {
+        Ok(_) => Ok(()),
+        Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),
+        Err(error) => Err(Problem::api(&format!("delete Secret {name}"), &error)),
     }
 }
 

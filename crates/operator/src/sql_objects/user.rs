@@ -18,7 +18,7 @@ use super::agents::{sql_error, unexpected_response};
 use super::readiness::{Problem, Readiness, Reason};
 use super::reconcile::Pass;
 use super::rotation::{self, Published, RotationStep};
-use super::secrets::{invalid_reference, secret_text};
+use super::secrets::{self, invalid_reference, secret_text};
 use crate::cluster::ordinal::parse_ordinal;
 use crate::events::{ClusterEvent, EventReason};
 
@@ -26,7 +26,7 @@ pub(super) async fn ensure(pass: &mut Pass<'_>, user: &MySQLUser) -> Result<Read
     let grace_period = grace_period(user)?;
     let trust_bundle = trust_bundle(pass)?;
     let name = connection_secret_name(&user.name_any());
-    let live = pass.read_owned_secret(user, &name).await?;
+    let live = secrets::read_owned_secret(pass, user, &name).await?;
     let published = live.as_ref().and_then(parse_connection_secret);
     // An unusable source must not hold up changes to privileges or the end of a grace period.
     let (desired, source_problem) = match (desired_password(pass, user).await, &published) {
@@ -56,7 +56,7 @@ pub(super) async fn ensure(pass: &mut Pass<'_>, user: &MySQLUser) -> Result<Read
     let rotated_at = has_old_password.then_some(step.rotated_at);
     let annotation = rotated_at.map(|time| time.to_string());
     let secret = connection_secret(user, &step.password.0, &trust_bundle, annotation);
-    pass.apply_secret(secret, live.as_ref()).await?;
+    secrets::apply_secret(pass, secret, live.as_ref()).await?;
     if is_rotation {
         let message = format!("Published a new password in Secret {name}.");
         pass.publish(
@@ -137,7 +137,7 @@ fn parse_connection_secret(secret: &Secret) -> Option<Published> {
 async fn desired_password(pass: &Pass<'_>, user: &MySQLUser) -> Result<Sensitive, Problem> {
     let name = password_secret_name(&user.name_any());
     if let Some(reference) = &user.spec.password.secret_key_ref {
-        let text = pass.read_secret_key(reference).await?;
+        let text = secrets::read_secret_key(pass, reference).await?;
         let password = crate::password::without_line_ending(&text);
         if !is_valid_password(password) {
             let defect =
@@ -145,11 +145,11 @@ async fn desired_password(pass: &Pass<'_>, user: &MySQLUser) -> Result<Sensitive
             return Err(invalid_reference("Secret", reference, &defect));
         }
         if reference.name != name {
-            pass.delete_secret(user, &name).await?;
+            secrets::delete_secret(pass, user, &name).await?;
         }
         return Ok(Sensitive(password.to_owned()));
     }
-    let live = pass.read_owned_secret(user, &name).await?;
+    let live = secrets::read_owned_secret(pass, user, &name).await?;
     let rotation = live.as_ref().and_then(|secret| {
         let rotation = secret.annotations().get(ROTATION_ANNOTATION)?;
         rotation.parse::<u32>().ok()
@@ -159,7 +159,7 @@ async fn desired_password(pass: &Pass<'_>, user: &MySQLUser) -> Result<Sensitive
         .filter(|_| rotation.is_none_or(|rotation| rotation >= user.spec.password.rotation))
         .unwrap_or_else(|| Sensitive(crate::password::generate()));
     let secret = password_secret(user, &password.0);
-    pass.apply_secret(secret, live.as_ref()).await?;
+    secrets::apply_secret(pass, secret, live.as_ref()).await?;
     Ok(password)
 }
 

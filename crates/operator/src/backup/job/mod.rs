@@ -161,8 +161,10 @@ fn resources_field(job: &Job) -> &'static str {
 }
 
 fn has_created_pod(job: &Job) -> bool {
-    let status = job.status.iter();
-    let counts = status.flat_map(|it| [it.active, it.terminating, it.failed, it.succeeded]);
+    let counts = job
+        .status
+        .iter()
+        .flat_map(|it| [it.active, it.terminating, it.failed, it.succeeded]);
     counts.flatten().any(|count| count > 0)
 }
 

@@ -11,9 +11,10 @@ use super::act::Step;
 use super::archiving::ArchiverHistory;
 use super::job::{JobState, ObservedJob, Retry, has_spec_changed};
 use super::record_status::{self, current, is_finished};
-use super::report::{CloneActivity, sentence, to_seconds, to_timestamp};
+use super::report::{sentence, to_seconds, to_timestamp};
 use super::schedule::Schedule;
 use crate::cluster::ordinal::parse_ordinal;
+use crate::context::backup::CloneActivity;
 use crate::k8s::ownership::is_owned_by;
 
 /// The trigger of a scheduled backup. The others are the archiver's reasons.

@@ -15,9 +15,10 @@ use super::act::Step;
 use super::job::{
     JobState, ObservedJob, POD_NOT_STARTED, Retry, coarse_percent, describe_stage, has_spec_changed,
 };
-use super::report::{BackupReport, ConditionState, is_false, sentence, to_seconds, to_time};
+use super::report::{ConditionState, is_false, sentence, to_seconds, to_time};
 use crate::cluster::adoption::{has_foreign_data, is_adoption_requested};
 use crate::cluster::pvc_usage::is_cluster_pvc;
+use crate::context::backup::BackupReport;
 use crate::events::{ClusterEvent, EventReason};
 
 /// The delays after the first, second and later failed Jobs.
@@ -223,8 +224,10 @@ fn earlier_cluster_blocker(snapshot: &RestoreSnapshot) -> Option<ConditionState>
         let message = "spec.restore is ignored, because the cluster adopts existing volumes.";
         return Some(ConditionState::new(None, "Suspended", message));
     }
-    let pvcs = snapshot.pvcs.iter();
-    let foreign = pvcs.filter(|it| has_foreign_data(cluster, it));
+    let foreign = snapshot
+        .pvcs
+        .iter()
+        .filter(|it| has_foreign_data(cluster, it));
     volume_exists(foreign.map(|it| it.name_any()))
 }
 

@@ -5,8 +5,9 @@ use katazuke_core::{Action, AgentCommand, Judgement, Plan, Situation};
 use wire::backup::STAGE_DONOR_BUSY;
 
 use super::decision::PassDecision;
-use crate::backup::{CloneActivity, SharedBackupState, awaits_restore};
+use crate::backup::awaits_restore;
 use crate::cluster::adoption::is_adoption_requested;
+use crate::context::backup::{CloneActivity, SharedBackupState};
 
 /// Replaces the bootstrap plan, which would create Pods, until the first volume has its data.
 pub(super) fn wait_for_restore(

@@ -16,7 +16,6 @@ use time::OffsetDateTime;
 use tokio::time::Instant;
 
 use super::act::pvcs::{GTIDS_BYTES_MAX, annotate_pvc};
-use super::addresses::agent_addresses;
 use super::observe::received_gtids;
 use super::status;
 use crate::agents::{AgentPool, AgentSnapshot};
@@ -24,6 +23,7 @@ use crate::cluster::ordinal::parse_ordinal;
 use crate::cluster::pvc_usage::{
     has_retention_annotation, is_cluster_pvc, mounted_pvc_names, mounts_pvc,
 };
+use crate::context::addresses::agent_addresses;
 use crate::context::{Caches, Context, object_reference};
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::cache::ClusterKey;

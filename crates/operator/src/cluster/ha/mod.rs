@@ -5,7 +5,6 @@
 //! loop can restart at any time and lose its in-memory state.
 
 mod act;
-mod addresses;
 mod backup;
 mod cleanup;
 mod decision;
@@ -22,7 +21,6 @@ mod resource_requests;
 mod standby;
 mod status;
 
-pub(crate) use addresses::agent_address;
 pub(crate) use cleanup::clusters_needing_cleanup;
 pub use reconcile::run;
 

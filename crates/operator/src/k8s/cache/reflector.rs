@@ -26,7 +26,6 @@ use super::{Cache, ClusterKey, NamespacedName};
 pub enum LiveLookup {
     /// The object exists with all its labels. The watch will deliver it again.
     Exists,
-    /// The object was deleted.
     Deleted,
     /// The lookup failed, or the labels could not be restored yet.
     Unknown,
@@ -280,8 +279,12 @@ mod tests {
     }
 
     fn names(reflector: &Reflector<Node>) -> Vec<String> {
-        let all = reflector.cache.keys().into_iter();
-        all.map(|key| key.name).collect()
+        reflector
+            .cache
+            .keys()
+            .into_iter()
+            .map(|key| key.name)
+            .collect()
     }
 
     async fn list(reflector: &mut Reflector<Node>, nodes: &[&str]) {

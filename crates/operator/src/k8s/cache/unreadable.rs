@@ -18,7 +18,6 @@ use super::{Cache, ClusterKey, NamespacedName};
 /// An object that does not deserialize.
 #[derive(Debug, Clone, PartialEq)]
 pub struct UnreadableObject {
-    /// Identifies the object.
     pub reference: ObjectReference,
     /// The deserialization error.
     pub error: String,

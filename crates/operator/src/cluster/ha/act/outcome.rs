@@ -14,7 +14,6 @@ pub(crate) enum ActionOutcome {
     Started,
     /// The agent rejected the command.
     Refused {
-        /// The precondition that failed.
         precondition: RejectionReason,
         message: String,
     },

@@ -9,8 +9,9 @@ use crate::events::EventReason;
 
 /// Reports the approvals that this HA record update consumed.
 pub(super) fn applied_approval_events(before: &Record, after: &Record) -> Vec<HaEvent> {
-    let approvals = after.handled_consents.iter();
-    approvals
+    after
+        .handled_consents
+        .iter()
         .filter(|handled| !before.handled_consents.contains(*handled))
         .map(|handled| {
             cluster_event(

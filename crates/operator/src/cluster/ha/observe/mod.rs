@@ -56,7 +56,6 @@ pub(super) struct SnapshotInputs<'a> {
     pub pvcs: Option<BTreeMap<String, Arc<PersistentVolumeClaim>>>,
     /// EndpointSlices of the cluster's Services by name.
     pub slices: BTreeMap<String, Arc<EndpointSlice>>,
-    /// Nodes by name.
     pub node: &'a dyn Fn(&str) -> Option<Arc<Node>>,
     /// Whether a Pod must be replaced for the spec to take effect.
     pub is_outdated: &'a dyn Fn(Ordinal, &KubePod) -> bool,

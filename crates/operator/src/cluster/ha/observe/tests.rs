@@ -68,14 +68,15 @@ fn snapshot(
     reported: &BTreeMap<Ordinal, AgentSnapshot>,
     pods: Option<Vec<KubePod>>,
 ) -> Observed {
-    snapshot_with_pvcs(cluster, reported, pods, (Record::default(), Vec::new()))
+    snapshot_with_pvcs(cluster, reported, pods, Record::default(), Vec::new())
 }
 
 fn snapshot_with_pvcs(
     cluster: &MySQLCluster,
     agent_snapshots: &BTreeMap<Ordinal, AgentSnapshot>,
     pods: Option<Vec<KubePod>>,
-    (record, pvcs): (Record, Vec<PersistentVolumeClaim>),
+    record: Record,
+    pvcs: Vec<PersistentVolumeClaim>,
 ) -> Observed {
     let by_name = |pod: KubePod| (pod.name_any(), Arc::new(pod));
     let named = |pvc: PersistentVolumeClaim| (pvc.name_any(), Arc::new(pvc));
@@ -296,8 +297,13 @@ fn observed_retention(name: &str, since: &str, reason: &str) -> Option<Retention
         ordinal: Ordinal(1),
         generation: 1,
     });
-    let pvcs = (record, vec![pvc.unwrap()]);
-    let seen = snapshot_with_pvcs(&cluster(None), &BTreeMap::new(), Some(Vec::new()), pvcs);
+    let seen = snapshot_with_pvcs(
+        &cluster(None),
+        &BTreeMap::new(),
+        Some(Vec::new()),
+        record,
+        vec![pvc.unwrap()],
+    );
     let left = seen.unused_pvcs.present().unwrap().first()?;
     left.retention.clone()
 }

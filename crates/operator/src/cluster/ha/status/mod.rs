@@ -22,9 +22,9 @@ use serde_json::json;
 use super::error::PassError;
 use super::events::rollback_archives;
 use super::notices::PublishedNotices;
-use crate::backup::BackupReport;
 use crate::cluster::record::RecordParseError;
 use crate::context::ResourceReport;
+use crate::context::backup::BackupReport;
 use crate::k8s::merge::merge_patch;
 
 /// The situation reported for an invalid HA record. It is not a `Situation` variant, because
@@ -312,8 +312,9 @@ fn retained_volume_status(observed: &Observed, unused: &UnusedPvc) -> RetainedVo
 
 /// Counts replicas for the scale subresource, including Pods whose state is unknown.
 fn count_pods(observed: &Observed) -> usize {
-    let instances = observed.instances.values();
-    instances
+    observed
+        .instances
+        .values()
         .filter(|instance| !instance.pod.is_absent())
         .count()
 }

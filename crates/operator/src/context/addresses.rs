@@ -7,24 +7,27 @@ use k8s_openapi::api::core::v1::Pod;
 use katazuke_core::record::Ordinal;
 use kube::ResourceExt;
 
+use super::Caches;
 use crate::agents::AgentAddress;
 use crate::cluster::ordinal::parse_ordinal;
-use crate::context::Caches;
 use crate::k8s::cache::ClusterKey;
 use crate::k8s::ownership::is_created_by;
 use crate::pki::InstanceName;
 
 /// Returns the agent address of each Pod that belongs to the cluster and has an IP.
-pub(super) fn agent_addresses(
+pub(crate) fn agent_addresses(
     caches: &Caches,
     key: &ClusterKey,
     uid: &str,
 ) -> BTreeMap<Ordinal, AgentAddress> {
-    let pods = caches.pods.for_cluster(key).into_iter();
-    let all = pods.filter_map(|(name, pod)| {
-        let instance = parse_ordinal(&key.name, &name)?;
-        Some((instance, agent_address(&pod, &name, key, uid)?))
-    });
+    let all = caches
+        .pods
+        .for_cluster(key)
+        .into_iter()
+        .filter_map(|(name, pod)| {
+            let instance = parse_ordinal(&key.name, &name)?;
+            Some((instance, agent_address(&pod, &name, key, uid)?))
+        });
     all.collect()
 }
 

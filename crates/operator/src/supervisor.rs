@@ -3,12 +3,9 @@
 //! task that panics is logged and restarted with backoff, without affecting other tasks.
 
 use std::collections::BTreeMap;
-use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use dial::Backoff;
-use futures::FutureExt;
 use katazuke_core::Situation;
 use kube::ResourceExt;
 use tokio::sync::mpsc;
@@ -17,26 +14,27 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::inactive_shards::report_inactive_shards;
-use super::unreadable::report_unreadable_objects;
-use crate::cluster::ha::clusters_needing_cleanup;
+use crate::backup;
+use crate::cluster::ha::{self, clusters_needing_cleanup};
+use crate::cluster::inactive_shards::report_inactive_shards;
+use crate::cluster::resources;
+use crate::cluster::unreadable::report_unreadable_objects;
 use crate::context::{Context, SharedClusterState};
 use crate::k8s::cache::ClusterKey;
+use crate::restart::restart_on_panic;
 use crate::sql_objects::SqlObjectController;
 
 /// A new leader starts one cluster per interval while connection slots are free, so that waiting for
 /// a slot does not count as an agent's silence. A cluster whose objects change starts at once.
 const STARTUP_INTERVAL: Duration = Duration::from_millis(5);
-const INITIAL_PANIC_BACKOFF: Duration = Duration::from_secs(1);
-const MAX_PANIC_BACKOFF: Duration = Duration::from_mins(1);
 
 /// Notifies the supervisor of clusters whose objects changed. Does nothing on a standby.
 #[derive(Clone, Default)]
-pub struct ReconcileTrigger(Arc<Mutex<Option<mpsc::UnboundedSender<ClusterKey>>>>);
+pub(crate) struct ReconcileTrigger(Arc<Mutex<Option<mpsc::UnboundedSender<ClusterKey>>>>);
 
 impl ReconcileTrigger {
     /// Requests a reconciliation of the cluster.
-    pub fn notify(&self, key: ClusterKey) {
+    pub(crate) fn notify(&self, key: ClusterKey) {
         let sender = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(sender) = &*sender {
             // A closed channel means that the term is ending.
@@ -66,7 +64,7 @@ struct ClusterTasks {
 
 /// Reconciles the shard's clusters until the term ends, then aborts their tasks. `namespace` is the
 /// operator's.
-pub async fn run(
+pub(crate) async fn run(
     context: Arc<Context>,
     namespace: &str,
     trigger: ReconcileTrigger,
@@ -135,11 +133,18 @@ impl ClusterSupervisor {
         let context = &self.context;
         for (key, uid) in clusters_needing_cleanup(&context.caches) {
             let shared = SharedClusterState::new(context.metrics.agents_connected.clone());
-            let task = spawn_ha_task(context, key, uid, Arc::new(shared));
+            let task = spawn_task(
+                "clustering",
+                ha::run,
+                context,
+                &key,
+                &uid,
+                &Arc::new(shared),
+            );
             self.cleanup_tasks.push(task);
         }
         let mut tasks = JoinSet::new();
-        tasks.spawn(crate::backup::report_missing_clusters(context.clone()));
+        tasks.spawn(backup::report_missing_clusters(context.clone()));
         tasks.spawn(report_unreadable_objects(context.clone()));
         tasks.spawn(report_inactive_shards(
             context.clone(),
@@ -174,109 +179,46 @@ impl ClusterSupervisor {
             self.cleanup_tasks.push(previous.ha);
         }
         if let Some(uid) = uid.filter(|_| is_managed) {
-            let tasks = spawn_cluster_tasks(&self.context, key.clone(), uid);
+            let context = &self.context;
+            let shared = Arc::new(SharedClusterState::new(
+                context.metrics.agents_connected.clone(),
+            ));
+            let tasks = ClusterTasks {
+                ha: spawn_task("clustering", ha::run, context, &key, &uid, &shared),
+                _resources: spawn_task(
+                    "owned objects",
+                    resources::run,
+                    context,
+                    &key,
+                    &uid,
+                    &shared,
+                ),
+                _backup: spawn_task("backups", backup::run, context, &key, &uid, &shared),
+                uid,
+                shared,
+            };
             self.tasks.insert(key, tasks);
         }
     }
 }
 
-fn spawn_cluster_tasks(context: &Arc<Context>, key: ClusterKey, uid: String) -> ClusterTasks {
-    let shared = Arc::new(SharedClusterState::new(
-        context.metrics.agents_connected.clone(),
-    ));
-    let resources = {
-        let context = context.clone();
-        let shared = shared.clone();
-        let key = key.clone();
-        let uid = uid.clone();
-        let name = format!("owned objects of {key}");
-        let metrics = context.metrics.clone();
-        restart_on_panic(name, metrics, move || {
-            crate::cluster::resources::run(
-                context.clone(),
-                key.clone(),
-                uid.clone(),
-                shared.clone(),
-            )
-        })
-    };
-    let backup = {
-        let context = context.clone();
-        let shared = shared.clone();
-        let key = key.clone();
-        let uid = uid.clone();
-        let name = format!("backups of {key}");
-        let metrics = context.metrics.clone();
-        restart_on_panic(name, metrics, move || {
-            crate::backup::run(context.clone(), key.clone(), uid.clone(), shared.clone())
-        })
-    };
-    ClusterTasks {
-        uid: uid.clone(),
-        shared: shared.clone(),
-        ha: spawn_ha_task(context, key, uid, shared),
-        _resources: AbortOnDropHandle::new(tokio::spawn(resources)),
-        _backup: AbortOnDropHandle::new(tokio::spawn(backup)),
-    }
-}
-
-fn spawn_ha_task(
+/// Spawns one of a cluster's tasks. `name` identifies it in the log if it panics.
+fn spawn_task<F: Future<Output = ()> + Send + 'static>(
+    name: &str,
+    run: fn(Arc<Context>, ClusterKey, String, Arc<SharedClusterState>) -> F,
     context: &Arc<Context>,
-    key: ClusterKey,
-    uid: String,
-    shared: Arc<SharedClusterState>,
+    key: &ClusterKey,
+    uid: &str,
+    shared: &Arc<SharedClusterState>,
 ) -> AbortOnDropHandle<()> {
-    let (context, metrics) = (context.clone(), context.metrics.clone());
-    let task = restart_on_panic(format!("clustering of {key}"), metrics, move || {
-        crate::cluster::ha::run(context.clone(), key.clone(), uid.clone(), shared.clone())
-    });
+    let context = context.clone();
+    let key = key.clone();
+    let uid = uid.to_owned();
+    let shared = shared.clone();
+    let task = restart_on_panic(
+        format!("{name} of {key}"),
+        context.metrics.clone(),
+        move || run(context.clone(), key.clone(), uid.clone(), shared.clone()),
+    );
     AbortOnDropHandle::new(tokio::spawn(task))
-}
-
-pub(crate) async fn restart_on_panic<F: Future<Output = ()>>(
-    name: String,
-    metrics: Arc<crate::metrics::Metrics>,
-    new_task: impl Fn() -> F,
-) {
-    let mut backoff = Backoff::new(INITIAL_PANIC_BACKOFF, MAX_PANIC_BACKOFF);
-    while let Err(panic) = AssertUnwindSafe(new_task()).catch_unwind().await {
-        metrics.panics.inc();
-        tracing::error!(
-            task = name,
-            panic = panic_message(&*panic),
-            "task panicked, restarting it"
-        );
-        tokio::time::sleep(backoff.next_delay()).await;
-    }
-}
-
-fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
-    let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
-    text.or_else(|| panic.downcast_ref::<String>().cloned())
-        .unwrap_or_else(|| "non-string panic payload".to_owned())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::sync::atomic::{AtomicU32, Ordering};
-
-    #[tokio::test(start_paused = true)]
-    async fn restarts_panicked_task_without_affecting_others() {
-        let metrics = crate::metrics::Metrics::new();
-        let bad = AtomicU32::new(0);
-        let good = AtomicU32::new(0);
-        let bad_task = restart_on_panic("bad".into(), metrics.clone(), || async {
-            assert!(bad.fetch_add(1, Ordering::SeqCst) >= 2, "not yet");
-        });
-        let good_task = restart_on_panic("good".into(), metrics.clone(), || async {
-            for _ in 0..50 {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-                good.fetch_add(1, Ordering::SeqCst);
-            }
-        });
-        tokio::join!(bad_task, good_task);
-        assert_eq!((bad.into_inner(), good.into_inner()), (3, 50));
-        assert_eq!(metrics.panics.get(), 2);
-    }
 }

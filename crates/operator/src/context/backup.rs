@@ -1,0 +1,106 @@
+//! The backup task's part of the MySQLCluster status, and the state it shares with the HA task.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use api::{
+    ARCHIVING, BACKED_UP, ClusterBackupStatus, MySQLClusterStatus, RESTORED, RestoreStatus,
+    VERIFIED,
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+/// Bridges the gaps between the steps of a rebuild, and between the attempts of a failing clone.
+const CLONE_HOLD_TIME: Duration = Duration::from_secs(10);
+
+/// The status fields and conditions of `spec.backup` and `spec.restore`.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct BackupReport {
+    /// Archiving, BackedUp, Verified and Restored, as far as they apply.
+    pub conditions: Vec<Condition>,
+    pub backup: Option<ClusterBackupStatus>,
+    pub restore: Option<RestoreStatus>,
+}
+
+impl BackupReport {
+    /// Extracts the report that a status contains.
+    pub(crate) fn from_status(status: Option<&MySQLClusterStatus>) -> Self {
+        let Some(status) = status else {
+            return Self::default();
+        };
+        let kinds = [ARCHIVING, BACKED_UP, VERIFIED, RESTORED];
+        let conditions = status
+            .conditions
+            .iter()
+            .filter(|condition| kinds.contains(&condition.type_.as_str()));
+        let without_generation = |condition: &Condition| Condition {
+            observed_generation: None,
+            ..condition.clone()
+        };
+        Self {
+            conditions: conditions.map(without_generation).collect(),
+            backup: status.backup.clone(),
+            restore: status.restore.clone(),
+        }
+    }
+
+    pub(crate) fn condition(&self, kind: &str) -> Option<&Condition> {
+        self.conditions.iter().find(|it| it.type_ == kind)
+    }
+
+    /// The messages of the False conditions.
+    pub(crate) fn problems(&self) -> impl Iterator<Item = &str> {
+        let failing = self.conditions.iter().filter(|it| it.status == "False");
+        failing.map(|condition| condition.message.as_str())
+    }
+}
+
+/// What an instance's clone is doing, in order of urgency.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum CloneActivity {
+    /// It is running or about to start.
+    Running,
+    /// It waits for its donor, which serves one clone at a time.
+    Blocked,
+}
+
+/// State shared by a cluster's backup task and its HA task.
+#[derive(Default)]
+pub struct SharedBackupState {
+    pub wake: Notify,
+    report: Mutex<Option<BackupReport>>,
+    clones_seen_at: Mutex<BTreeMap<CloneActivity, Instant>>,
+}
+
+impl SharedBackupState {
+    /// Returns the latest report. Until this leader has one, the stored status remains valid.
+    pub(crate) fn report(&self, stored: Option<&MySQLClusterStatus>) -> BackupReport {
+        let report = lock(&self.report).clone();
+        report.unwrap_or_else(|| BackupReport::from_status(stored))
+    }
+
+    pub(crate) fn set_report(&self, report: BackupReport) {
+        *lock(&self.report) = Some(report);
+    }
+
+    pub(crate) fn record_clone(&self, activity: CloneActivity) {
+        let is_new = self.clone_activity() < Some(activity);
+        lock(&self.clones_seen_at).insert(activity, Instant::now());
+        if is_new {
+            self.wake.notify_one();
+        }
+    }
+
+    /// The most urgent recent activity.
+    pub(crate) fn clone_activity(&self) -> Option<CloneActivity> {
+        let seen = lock(&self.clones_seen_at);
+        let recent = seen.iter().filter(|(_, at)| at.elapsed() < CLONE_HOLD_TIME);
+        recent.map(|(activity, _)| *activity).max()
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

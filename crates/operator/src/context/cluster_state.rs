@@ -1,0 +1,95 @@
+//! State shared by the tasks of one cluster.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use katazuke_core::conditions::Condition;
+use prometheus_client::metrics::gauge::Gauge;
+use tokio::sync::Notify;
+
+use super::backup::SharedBackupState;
+use crate::agents::PassTrigger;
+use crate::cluster::config_validation::ConfigValidations;
+use crate::cluster::mysqld_states::MysqldStates;
+use crate::cluster::resources::{CertificateExpiries, EventMessages, ValidatedSpec};
+use crate::cluster::upgrade_check::UpgradeChecks;
+use crate::pass::PassCounter;
+
+/// State shared by a cluster's resources task, which reconciles owned objects, and its HA task. The
+/// HA task does not wait for the resources task.
+pub struct SharedClusterState {
+    /// Wakes the HA task.
+    pub wake: PassTrigger,
+    pub wake_resources: Notify,
+    /// Assigns pass ids for both tasks.
+    pub passes: PassCounter,
+    /// The validation of the latest `spec.config` change.
+    pub config_validations: ConfigValidations,
+    /// The check of a pending MySQL upgrade.
+    pub upgrade_checks: UpgradeChecks,
+    /// Whether each Pod's mysqld started.
+    pub mysqld_states: MysqldStates,
+    pub backup: SharedBackupState,
+    resource_report: Mutex<ResourceReport>,
+}
+
+/// The result of reconciling a cluster's owned objects.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct ResourceReport {
+    /// The `metadata.generation` that was reconciled.
+    pub generation: Option<i64>,
+    /// The last spec that was valid.
+    pub valid_spec: Option<Arc<ValidatedSpec>>,
+    /// The conditions about owned objects.
+    pub conditions: Vec<Condition>,
+    /// Event messages that explain pending Pods and PVCs.
+    pub event_messages: EventMessages,
+    /// What would happen to the data if the resource were deleted now.
+    pub on_deletion: Option<String>,
+    /// Warnings about the spec and Pods, for `status.warnings`.
+    pub warnings: Vec<api::ClusterWarning>,
+    pub expiries: CertificateExpiries,
+}
+
+impl ResourceReport {
+    /// Returns the conditions that indicate a problem.
+    pub fn abnormal_conditions(&self) -> impl Iterator<Item = &Condition> {
+        let is_abnormal = |condition: &&Condition| {
+            let healthy_status = !api::has_negative_polarity(condition.kind);
+            condition.status != Some(healthy_status)
+        };
+        self.conditions.iter().filter(is_abnormal)
+    }
+}
+
+impl SharedClusterState {
+    /// Creates the state. `connected` is the gauge of connected agents.
+    pub fn new(connected: Gauge) -> Self {
+        Self {
+            wake: PassTrigger::new(connected),
+            wake_resources: Notify::new(),
+            passes: PassCounter::default(),
+            config_validations: ConfigValidations::default(),
+            upgrade_checks: UpgradeChecks::default(),
+            mysqld_states: MysqldStates::default(),
+            backup: SharedBackupState::default(),
+            resource_report: Mutex::default(),
+        }
+    }
+
+    pub fn resource_report(&self) -> ResourceReport {
+        self.resource_report
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
+    }
+
+    /// Stores a report and wakes the HA task, which writes it to the status.
+    pub fn set_resource_report(&self, resource_report: ResourceReport) {
+        *self
+            .resource_report
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = resource_report;
+        self.wake.trigger();
+        self.backup.wake.notify_one();
+    }
+}

@@ -1,0 +1,63 @@
+//! State shared by all operator tasks, and state shared by the tasks of one cluster.
+
+pub(crate) mod addresses;
+pub(crate) mod backup;
+mod caches;
+mod cluster_state;
+
+use std::sync::Arc;
+
+use dial::Dialer;
+use k8s_openapi::api::core::v1::ObjectReference;
+use kube::{Client, Resource};
+use leader::CurrentTerm;
+use manifests::Platform;
+use tokio::sync::Semaphore;
+
+use crate::agents::ConnectionPacer;
+use crate::cluster::crd_check::CrdSchemaCheck;
+use crate::cluster::explain::PassExplanations;
+use crate::cluster::resources::GameDayMode;
+use crate::cluster::service_name_locks::ServiceNameLocks;
+use crate::cluster::shard::Shard;
+use crate::events::EventPublisher;
+use crate::k8s::budget::ApiBudget;
+use crate::metrics::Metrics;
+
+pub use caches::Caches;
+pub use cluster_state::{ResourceReport, SharedClusterState};
+
+/// Dependencies shared by all tasks.
+pub struct Context {
+    /// The Kubernetes client for background work. It writes only while this process is the leader.
+    pub client: Client,
+    /// Creates clients with other priorities.
+    pub budget: ApiBudget,
+    /// The clusters that this process manages.
+    pub shard: Shard,
+    pub caches: Caches,
+    pub metrics: Arc<Metrics>,
+    pub term: CurrentTerm,
+    /// Opens connections to agents.
+    pub dialer: Arc<dyn Dialer>,
+    pub events: EventPublisher,
+    /// Limits concurrent connection attempts.
+    pub pacer: ConnectionPacer,
+    /// The last pass of each cluster, for `katazuke explain`.
+    pub explanations: PassExplanations,
+    /// Whether the installed CRD has every field of the HA record.
+    pub crd_check: CrdSchemaCheck,
+    /// Limits concurrent reconciliations of owned objects.
+    pub reconcile_permits: Semaphore,
+    /// Held while checking and creating Services, because two clusters may need the same name.
+    pub service_name_locks: ServiceNameLocks,
+    /// The operator's own image, from which the agent is copied.
+    pub agent_image: String,
+    pub platform: Platform,
+    pub game_days: GameDayMode,
+}
+
+/// Returns a reference to `object` for use in Events.
+pub fn object_reference<K: Resource<DynamicType = ()>>(object: &K) -> ObjectReference {
+    object.object_ref(&())
+}
