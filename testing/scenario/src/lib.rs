@@ -1,0 +1,498 @@
+//! Parses the snapshots of scenario files and `katazuke explain`, in the format of
+//! [`katazuke_core::notation`]. Unknown keywords are errors, so that a typo cannot silently select a
+//! default.
+
+mod cluster;
+mod disk;
+mod server;
+mod source;
+mod stored_record;
+mod tokens;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gtid::{GtidSet, Uuid};
+use thiserror::Error;
+
+use crate::cluster::{
+    expand_uuids, parse_approval, parse_pending_deletions, parse_request, parse_spec,
+    parse_unused_pvc, parse_waits,
+};
+use crate::disk::{parse_data_dir, parse_pvc, parse_rollback_archives};
+use crate::server::{all_ordinals, parse_server};
+use crate::stored_record::parse_stored_record;
+use crate::tokens::{Result, Tokens};
+
+use katazuke_core::observed::{
+    Agent, DataDirState, DeferredChanges, Instance, Job, ManualFences, Mysqld, ObservationFailure,
+    Observed, Pod, RejectedCommand, Role, Seen, SwitchoverRequest, Volume, WaitDurations,
+};
+use katazuke_core::record::{
+    Bootstrap, DurabilityLevel, Epoch, FormerPrimary, Member, Ordinal, Record, Transition,
+    TransitionPhase, TransitionType, Version, VolumeGeneration,
+};
+use katazuke_core::replication::routing::PrimaryEndpoints;
+use katazuke_core::storage::disk_space::DiskSpace;
+use katazuke_core::storage::fsync_latency::FsyncLatency;
+use katazuke_core::storage::terminating_pvc::defer_spec_changes;
+
+/// A syntax error and its location.
+#[derive(Debug, Error, PartialEq, Eq)]
+#[error("line {line}: {message}")]
+pub struct ParseError {
+    pub line: usize,
+    pub message: String,
+}
+
+/// Parses a cluster snapshot.
+pub fn parse_snapshot(text: &str) -> std::result::Result<Observed, ParseError> {
+    let mut observed = Observed {
+        cluster: "shop".to_owned(),
+        namespace: "db".to_owned(),
+        spec: parse_spec(&Tokens::new("")).map_err(|message| ParseError { line: 0, message })?,
+        deferred: DeferredChanges::default(),
+        record: Record::default(),
+        instances: BTreeMap::new(),
+        unused_pvcs: Seen::Present(Vec::new()),
+        request: None,
+        invalid_request: None,
+        is_rolling_out: false,
+        approvals: Vec::new(),
+        manual_fences: ManualFences::default(),
+        unknown_annotations: Vec::new(),
+        adoption: katazuke_core::observed::AdoptionFacts::default(),
+        primary_endpoints: None,
+        waits: WaitDurations::default(),
+    };
+    for (number, line) in text.lines().enumerate() {
+        let line = line.split('#').next().unwrap_or_default().trim();
+        if line.is_empty() {
+            continue;
+        }
+        parse_line(&mut observed, line).map_err(|message| ParseError {
+            line: number + 1,
+            message,
+        })?;
+    }
+    apply_account_defaults(&mut observed);
+    Ok(defer_spec_changes(observed))
+}
+
+/// Without `open-to`, a server has unlocked accounts for all listed instances.
+fn apply_account_defaults(observed: &mut Observed) {
+    let ordinals: BTreeSet<Ordinal> = observed.instances.keys().copied().collect();
+    for instance in observed.instances.values_mut() {
+        if let Seen::Present(Agent {
+            mysqld: Mysqld::Running(server),
+            ..
+        }) = &mut instance.agent
+            && server.unlocked_accounts == Some(all_ordinals())
+        {
+            server.unlocked_accounts = Some(ordinals.clone());
+        }
+    }
+}
+
+fn parse_line(observed: &mut Observed, line: &str) -> Result<()> {
+    let (head, rest) = line
+        .split_once(':')
+        .ok_or_else(|| format!("missing colon in `{line}`"))?;
+    let tokens = Tokens::new(rest);
+    match head {
+        "spec" => observed.spec = parse_spec(&tokens)?,
+        "record" => observed.record = parse_record(&tokens)?,
+        "request" => observed.request = Some(parse_request(&tokens)?),
+        "waits" => observed.waits = parse_waits(&tokens)?,
+        "status" => observed.is_rolling_out = tokens.has("rolling-out"),
+        "consent" => {
+            observed.approvals.push(parse_approval(rest)?);
+            return Ok(());
+        }
+        "switchover" => {
+            match SwitchoverRequest::parse(&observed.cluster, rest) {
+                Ok(request) => observed.request = request,
+                Err(text) => observed.invalid_request = Some(text),
+            }
+            return Ok(());
+        }
+        "writers" => {
+            let all = rest
+                .split(',')
+                .map(str::trim)
+                .filter(|entry| !entry.is_empty());
+            let mut route = PrimaryEndpoints::default();
+            for entry in all {
+                match entry.strip_prefix('+') {
+                    Some(fallback) => route.fallback = Some(parse_ordinal(fallback)?),
+                    None => drop(route.managed.insert(parse_ordinal(entry)?)),
+                }
+            }
+            observed.primary_endpoints = Some(route);
+            return Ok(());
+        }
+        "adoption" => return cluster::parse_adoption(&mut observed.adoption, rest),
+        "unknown" => {
+            observed.unknown_annotations.push(rest.trim().to_owned());
+            return Ok(());
+        }
+        "fenced" => {
+            let is_active = |word: &&str| word.contains("/out");
+            let out: Vec<&str> = rest.split(',').filter(is_active).collect();
+            let names =
+                |text: &str| ManualFences::parse(&observed.cluster, &text.replace("/out", ""));
+            observed.manual_fences = ManualFences {
+                active: names(&out.join(",")).requested,
+                ..names(rest)
+            };
+            return Ok(());
+        }
+        "left" => parse_unused_pvc(&mut observed.unused_pvcs, &tokens)?,
+        name => {
+            let ordinal = name
+                .rsplit_once('-')
+                .and_then(|(_, number)| number.parse().ok());
+            let ordinal =
+                Ordinal(ordinal.ok_or_else(|| format!("invalid instance name `{name}`"))?);
+            let instance = parse_instance(&tokens, ordinal, &observed.record)?;
+            observed.instances.insert(ordinal, instance);
+        }
+    }
+    tokens.reject_unused()
+}
+
+fn parse_uuid(text: &str) -> Result<Uuid> {
+    let long = match text.len() {
+        1 => [8, 4, 4, 4, 12].map(|count| text.repeat(count)).join("-"),
+        _ => text.to_owned(),
+    };
+    long.parse().map_err(|_| format!("invalid UUID `{text}`"))
+}
+
+fn parse_gtids(text: &str) -> Result<GtidSet> {
+    let mut set = GtidSet::new();
+    for part in text
+        .split(',')
+        .filter(|part| !part.is_empty() && *part != "-")
+    {
+        let (server, rest) = part
+            .split_once(':')
+            .ok_or_else(|| format!("invalid GTID set `{part}`"))?;
+        let long: GtidSet = format!("{}:{rest}", parse_uuid(server)?)
+            .parse()
+            .map_err(|error| format!("invalid GTID set `{part}`: {error}"))?;
+        set = set.union(&long);
+    }
+    Ok(set)
+}
+
+fn parse_ordinal(text: &str) -> Result<Ordinal> {
+    text.parse()
+        .map(Ordinal)
+        .map_err(|_| format!("invalid ordinal `{text}`"))
+}
+
+/// A synthetic PVC UID. Generation 0 has no suffix, as in replication account names.
+fn pvc_uid(ordinal: Ordinal, generation: u32) -> String {
+    match generation {
+        0 => format!("claim-{ordinal}"),
+        _ => format!("claim-{ordinal}.{generation}"),
+    }
+}
+
+/// Parses `ordinal/uuid` or `ordinal/uuid/incarnation`.
+fn parse_member(text: &str) -> Result<Member> {
+    let mut parts = text.split('/');
+    let number = parse_ordinal(parts.next().unwrap_or_default())?;
+    let uuid = parse_uuid(
+        parts
+            .next()
+            .ok_or_else(|| format!("invalid member `{text}`: expected ordinal/uuid"))?,
+    )?;
+    let incarnation = parts.next().map_or_else(|| "1".to_owned(), str::to_owned);
+    Ok(Member {
+        ordinal: number,
+        uuid,
+        incarnation,
+    })
+}
+
+fn parse_record(tokens: &Tokens) -> Result<Record> {
+    let ackers = tokens
+        .get("ackers")
+        .unwrap_or_default()
+        .split(',')
+        .filter(|part| !part.is_empty());
+    let bootstrap = tokens.get("bootstrap").map(parse_ordinal).transpose()?;
+    Ok(Record {
+        version: Version(tokens.number("v", 0)?),
+        epoch: Epoch(tokens.number("e", 0)?),
+        primary: tokens.get("primary").map(parse_member).transpose()?,
+        k: tokens.number("k", 0)?,
+        acknowledge: if tokens.has("fsynced") {
+            DurabilityLevel::Fsynced
+        } else {
+            DurabilityLevel::Received
+        },
+        enforce: if tokens.has("fsynced") || tokens.has("enforce-fsynced") {
+            DurabilityLevel::Fsynced
+        } else {
+            DurabilityLevel::Received
+        },
+        ackers: ackers.map(parse_member).collect::<Result<_>>()?,
+        watermark: tokens.gtids("watermark")?,
+        transition: tokens.get("transition").map(parse_transition).transpose()?,
+        deposed: tokens
+            .all("deposed")
+            .into_iter()
+            .map(parse_former_primary)
+            .collect::<Result<_>>()?,
+        bootstrap: bootstrap.map(|instance| Bootstrap {
+            instance,
+            volume: pvc_uid(instance, 0),
+        }),
+        generations: tokens
+            .all("generation")
+            .into_iter()
+            .map(parse_generation)
+            .collect::<Result<_>>()?,
+        given_up: parse_pending_deletions(tokens)?,
+        handled_requests: tokens
+            .all("handled")
+            .into_iter()
+            .map(str::to_owned)
+            .collect(),
+        handled_consents: tokens
+            .all("consented")
+            .into_iter()
+            .map(expand_uuids)
+            .collect(),
+        standby: tokens.has("standby"),
+        adopted: tokens
+            .get("adopted")
+            .map(|text| text.parse().map(Version))
+            .transpose()
+            .map_err(|_| "invalid version in adopted=")?,
+        not_strict: tokens
+            .get("not-strict")
+            .map(|text| text.parse().map(Epoch))
+            .transpose()
+            .map_err(|_| "invalid epoch in not-strict=")?,
+    })
+}
+
+/// Parses `kind/step/since/from/to`, with `-` for an absent instance.
+fn parse_transition(text: &str) -> Result<Transition> {
+    let parts: Vec<&str> = text.split('/').collect();
+    let [kind, step, since, from, to] = parts.as_slice() else {
+        return Err(format!("expected kind/step/since/from/to, got `{text}`"));
+    };
+    let kind = match *kind {
+        "failover" => TransitionType::Failover,
+        "switchover" => TransitionType::Switchover,
+        "reconfigure" => TransitionType::Reconfigure,
+        other => return Err(format!("unknown transition kind `{other}`")),
+    };
+    let step = match *step {
+        "fencing" => TransitionPhase::Fencing,
+        "demoting" => TransitionPhase::Demoting,
+        "promoting" => TransitionPhase::Promoting,
+        "removing" => TransitionPhase::Removing,
+        other => return Err(format!("unknown transition step `{other}`")),
+    };
+    let optional = |text: &str| {
+        if text == "-" {
+            Ok(None)
+        } else {
+            parse_ordinal(text).map(Some)
+        }
+    };
+    let from = optional(from)?;
+    Ok(Transition {
+        id: "t".to_owned(),
+        kind,
+        step,
+        since: since
+            .parse()
+            .map(Version)
+            .map_err(|_| format!("invalid version `{since}`"))?,
+        from: if kind == TransitionType::Reconfigure {
+            None
+        } else {
+            from
+        },
+        to: optional(to)?,
+        out: if kind == TransitionType::Reconfigure {
+            from.into_iter().collect()
+        } else {
+            Vec::new()
+        },
+    })
+}
+
+/// `a/epoch/kept/strict`, `…/unasked` or `…/loose`.
+fn parse_former_primary(text: &str) -> Result<FormerPrimary> {
+    let parts: Vec<&str> = text.split('/').collect();
+    let [server, epoch, kept, strict] = parts.as_slice() else {
+        return Err(format!("expected uuid/epoch/kept/strict, got `{text}`"));
+    };
+    Ok(FormerPrimary {
+        uuid: parse_uuid(server)?,
+        epoch: epoch
+            .parse()
+            .map(Epoch)
+            .map_err(|_| format!("invalid epoch `{epoch}`"))?,
+        kept: parse_gtids(kept)?,
+        strict: *strict != "loose",
+        unasked: *strict == "unasked",
+        why: "scenario".to_owned(),
+    })
+}
+
+/// Parses `ordinal/generation`.
+fn parse_generation(text: &str) -> Result<VolumeGeneration> {
+    let (instance, number) = text
+        .split_once('/')
+        .ok_or_else(|| format!("expected ordinal/generation, got `{text}`"))?;
+    let generation = number
+        .parse()
+        .map_err(|_| format!("invalid volume generation `{number}`"))?;
+    Ok(VolumeGeneration {
+        ordinal: parse_ordinal(instance)?,
+        generation,
+    })
+}
+
+fn parse_instance(tokens: &Tokens, ordinal: Ordinal, record: &Record) -> Result<Instance> {
+    let pod = Pod {
+        uid: format!("pod-{ordinal}"),
+        deleting: tokens.has("deleting"),
+        terminated: tokens.has("ended"),
+        role: match tokens.get("role") {
+            None => None,
+            Some("primary") => Some(Role::Primary),
+            Some("promoted") => Some(Role::Promoted),
+            Some("replica") => Some(Role::Replica),
+            Some(other) => return Err(format!("unknown role `{other}`")),
+        },
+        outdated: tokens.has("outdated"),
+        problem: tokens.get("trouble").map(str::to_owned),
+        problem_reason: tokens
+            .get("trouble")
+            .map(|_| tokens.get("reason").unwrap_or("Trouble").to_owned()),
+    };
+    let pvc = parse_pvc(ordinal, tokens)?;
+    let rejection = tokens
+        .get("refused")
+        .map(|name| RejectedCommand::parse(name, record.version, "refused in this scenario"));
+    let silent = tokens.milliseconds("silent")?;
+    let agent = match (silent, tokens.has("nopod"), tokens.has("noagent")) {
+        (Some(milliseconds), _, _) => Seen::Unknown(ObservationFailure {
+            milliseconds,
+            reason: "no answer".to_owned(),
+        }),
+        (None, true, _) | (None, _, true) => Seen::Absent,
+        (None, false, false) => Seen::Present(parse_agent(tokens, record)?),
+    };
+    let pod = if tokens.has("nopod") || tokens.has("podless") {
+        Seen::Absent
+    } else {
+        Seen::Present(pod)
+    };
+    Ok(Instance {
+        pod,
+        pvc: if tokens.has("no-claim") {
+            Seen::Absent
+        } else {
+            Seen::Present(pvc)
+        },
+        agent,
+        rejection,
+    })
+}
+
+fn parse_agent(tokens: &Tokens, record: &Record) -> Result<Agent> {
+    let source_silent = tokens.milliseconds("source-silent")?;
+    let seen_version = Version(tokens.number("seen", record.version.0)?);
+    let (volume, mysqld) = parse_volume_and_mysqld(tokens, seen_version, record.enforce)?;
+    let follows = matches!(&mysqld, Mysqld::Running(server) if server.replication.is_some());
+    Ok(Agent {
+        incarnation: tokens.get("life").unwrap_or("1").to_owned(),
+        seen_version,
+        self_fenced: tokens
+            .get("self-fenced")
+            .map(|text| text.parse().map(Version))
+            .transpose()
+            .map_err(|_| "invalid version in self-fenced=")?,
+        not_strict: tokens
+            .all("not-strict")
+            .into_iter()
+            .filter_map(|epoch| epoch.parse().map(Epoch).ok())
+            .collect(),
+        volume,
+        mysqld,
+        no_op_gtids: tokens.gtids("no-op")?,
+        terminating: tokens.has("terminating"),
+        job: tokens.get("job").map(Job::parse),
+        job_failure: tokens.get("job-failure").map(str::to_owned),
+        unchanged_milliseconds: tokens.milliseconds("settled")?.unwrap_or(60_000),
+        unresponsive_milliseconds: tokens.milliseconds("unanswered")?.unwrap_or(0),
+        source_silent_milliseconds: source_silent.or(follows.then_some(100)),
+        disk_space: match (tokens.has("full"), tokens.has("scarce")) {
+            (true, _) => DiskSpace::Full,
+            (false, true) => DiskSpace::Low,
+            (false, false) => DiskSpace::Sufficient,
+        },
+        fsync_latency: tokens
+            .milliseconds("flush")?
+            .map(|milliseconds| FsyncLatency {
+                milliseconds,
+                since: "2026-01-01T00:00:00Z".to_owned(),
+            }),
+        archives: parse_rollback_archives(tokens)?,
+        resumed_autonomously: None,
+        stored_record: parse_stored_record(tokens, seen_version)?,
+    })
+}
+
+fn parse_volume_and_mysqld(
+    tokens: &Tokens,
+    seen_version: Version,
+    level: DurabilityLevel,
+) -> Result<(Volume, Mysqld)> {
+    let stopped = Mysqld::Stopped {
+        failed_starts: tokens.number("failed-starts", 0)?,
+        message: tokens.get("error").map(str::to_owned),
+    };
+    if let Some(_running) = tokens.get("running") {
+        let data = DataDirState {
+            uuid: None,
+            binlog: GtidSet::new(),
+            relay: GtidSet::new(),
+            last_binlogs: Vec::new(),
+            rollback: None,
+        };
+        return Ok((
+            Volume::Data(data),
+            Mysqld::Running(parse_server(tokens, seen_version, level)?),
+        ));
+    }
+    let volume = if tokens.has("empty") {
+        Volume::Empty
+    } else if tokens.has("locked") {
+        Volume::Locked
+    } else if tokens.has("half-clone") {
+        Volume::PartialClone
+    } else if tokens.has("half-initialised") {
+        Volume::PartialInitialize
+    } else if let Some(message) = tokens.get("unreadable") {
+        Volume::Unreadable(message.to_owned())
+    } else {
+        Volume::Data(parse_data_dir(tokens)?)
+    };
+    let mysqld = if tokens.has("starting") {
+        Mysqld::Starting
+    } else {
+        stopped
+    };
+    Ok((volume, mysqld))
+}
