@@ -10,7 +10,7 @@ enum Command {
     /// Run the operator, which manages MySQLCluster resources.
     Operator(Box<operator::Options>),
     /// Show a cluster's observed state and planned actions (run in the operator Pod).
-    Explain(operator::cluster::explain::ExplainArgs),
+    Explain(operator::explain::ExplainArgs),
     /// Show or temporarily change the log level (run in an operator or instance Pod).
     LogLevel(logs::LogLevelArgs),
     /// Run the mysqld supervisor or its tools.
@@ -53,7 +53,7 @@ fn main() -> ExitCode {
     }
     match Command::parse() {
         Command::Operator(options) => operator::main(*options),
-        Command::Explain(args) => operator::cluster::explain::print_explanation(&args),
+        Command::Explain(args) => operator::explain::print_explanation(&args),
         Command::LogLevel(args) => logs::run_log_level(&args),
         Command::Backup(command) => backup::main(&command),
         Command::Gameday(options) => gameday_controller::main(*options),

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use leader::ProcessError;
 
-use crate::cluster::crd_check::CrdState;
 use crate::context::Context;
+use crate::context::crd_check::CrdState;
 
 /// Binds `address` and returns the future that serves it.
 pub async fn serve(

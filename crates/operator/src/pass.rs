@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use api::MySQLCluster;
+use katazuke_core::{Epoch, Version};
 use tracing::{Span, field};
 use uuid::Uuid;
 
@@ -46,11 +47,11 @@ impl PassCounter {
 }
 
 /// Records the situation and the HA record's epoch and version in the current span.
-pub fn record_span_fields(situation: &str, epoch: u64, version: u64) {
+pub fn record_span_fields(situation: &str, epoch: Epoch, version: Version) {
     let span = Span::current();
     span.record("situation", field::display(situation));
-    span.record("epoch", epoch);
-    span.record("version", version);
+    span.record("epoch", epoch.0);
+    span.record("version", version.0);
 }
 
 /// Records the same fields from the cluster status, for tasks that do not run `judge`.
@@ -58,7 +59,7 @@ pub fn record_span_fields_from_status(cluster: &MySQLCluster) {
     let status = cluster.status.as_ref();
     let situation = status.and_then(|status| status.situation.as_ref());
     if let (Some(situation), Some(ha)) = (situation, status.and_then(|s| s.ha.as_ref())) {
-        record_span_fields(situation, ha.epoch, ha.version);
+        record_span_fields(situation, Epoch(ha.epoch), Version(ha.version));
     }
 }
 

@@ -91,11 +91,11 @@ fn explain_keywords_match_baseline() {
         namespace: "db".to_owned(),
         name: "shop".to_owned(),
     };
-    let explanations = operator::cluster::explain::PassExplanations::default();
+    let explanations = operator::context::explanations::PassExplanations::default();
     let mut lines = Vec::new();
     for observed in observations() {
         let judgement = judge(&observed);
-        let explanation = operator::cluster::explain::PassExplanation {
+        let explanation = operator::context::explanations::PassExplanation {
             at: "2026-01-01T00:00:00Z".parse().unwrap(),
             plan: Plan::Settled,
             observed,

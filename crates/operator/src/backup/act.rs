@@ -19,14 +19,15 @@ use serde_json::json;
 use super::job::ObservedJob;
 use super::record_status;
 use super::restore::awaits_restore;
-use crate::cluster::pvc_usage::is_cluster_pvc;
-use crate::cluster::resources::{ValidatedSpec, to_apply_patch};
 use crate::context::{Context, object_reference};
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
+use crate::k8s::apply::to_apply_patch;
 use crate::k8s::merge::merge_patch;
 use crate::k8s::ownership::is_owned_by;
 use crate::metrics::ErrorStep;
+use crate::model::pvc_usage::is_cluster_pvc;
+use crate::model::validated_spec::ValidatedSpec;
 
 /// One side effect.
 #[derive(Debug, Clone, PartialEq)]

@@ -16,10 +16,11 @@ use super::archiving::ArchiverObservation;
 use super::job::{JobState, ObservedJob, container_state, job_state, lost_with_node};
 use super::report::{sentence, to_seconds};
 use super::start_problem::{self, StartProblem};
-use crate::cluster::resources::{EventMessages, is_bootstrapped};
 use crate::context::Context;
 use crate::k8s::cache::ClusterKey;
 use crate::k8s::ownership::is_owned_by;
+use crate::model::pod_diagnosis::EventMessages;
+use crate::model::record::is_bootstrapped;
 
 const STATUS_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
 

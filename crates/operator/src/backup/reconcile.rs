@@ -18,13 +18,13 @@ use super::plan::{BackupSnapshot, plan_backups, plan_without_spec};
 use super::report::{ConditionState, condition_status, is_false};
 use super::restore::{self, RestoreSnapshot, plan_restore};
 use super::schedule::{self, Schedule};
-use crate::cluster::ordinal::parse_ordinal;
 use crate::context::backup::BackupReport;
 use crate::context::{Context, SharedClusterState};
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::cache::ClusterKey;
 use crate::k8s::ownership::is_owned_by;
 use crate::metrics::{BackupValues, ClusterLabels};
+use crate::model::ordinal::parse_ordinal;
 
 /// How often the archiver is asked for its status.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);

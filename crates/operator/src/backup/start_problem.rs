@@ -4,8 +4,7 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
 
 use super::report::to_seconds;
-use crate::cluster::pod_diagnosis::{NOT_STARTED_REASON, diagnose_pod};
-use crate::cluster::resources::EventMessages;
+use crate::model::pod_diagnosis::{EventMessages, NOT_STARTED_REASON, diagnose_pod};
 
 /// Provisioning a volume normally takes less than this.
 const SCHEDULING_GRACE_SECONDS: i64 = 50;

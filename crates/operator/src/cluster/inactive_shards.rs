@@ -10,8 +10,8 @@ use kube::{Api, ResourceExt};
 use manifests::labels;
 use serde_json::Value;
 
-use super::shard::Shard;
 use super::unmanaged_status::UnmanagedReport;
+use crate::context::shard::Shard;
 use crate::context::{Context, object_reference};
 use crate::events::{ClusterEvent, EventReason};
 

@@ -22,7 +22,7 @@ use serde_json::json;
 use tokio::time::Instant;
 use tracing::Instrument;
 
-use crate::cluster::shard::Shard;
+use crate::context::shard::Shard;
 use crate::events::{ClusterEvent, EventPublisher, EventReason};
 use crate::k8s::cache::{Cache, ClusterKey, LiveLookup, key_by_label};
 use crate::k8s::conflict::{last_external_manager, last_manager_sentence};

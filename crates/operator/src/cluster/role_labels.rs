@@ -27,7 +27,8 @@ pub(crate) struct RoleLabelUpdate {
 /// Sets these labels, and removes those of other roles.
 pub(crate) async fn set_role_labels<K>(
     api: &Api<K>,
-    (name, uid): (&str, &str),
+    name: &str,
+    uid: &str,
     desired: &[(&str, &str)],
 ) -> Result<RoleLabelUpdate, kube::Error>
 where

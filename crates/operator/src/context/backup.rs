@@ -17,7 +17,7 @@ const CLONE_HOLD_TIME: Duration = Duration::from_secs(10);
 
 /// The status fields and conditions of `spec.backup` and `spec.restore`.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct BackupReport {
+pub(crate) struct BackupReport {
     /// Archiving, BackedUp, Verified and Restored, as far as they apply.
     pub conditions: Vec<Condition>,
     pub backup: Option<ClusterBackupStatus>,

@@ -1,5 +1,6 @@
 //! State shared by the tasks of one cluster.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use katazuke_core::conditions::Condition;
@@ -7,11 +8,12 @@ use prometheus_client::metrics::gauge::Gauge;
 use tokio::sync::Notify;
 
 use super::backup::SharedBackupState;
+use super::config_validation::ConfigValidations;
+use super::mysqld_states::MysqldStates;
+use super::upgrade_check::UpgradeChecks;
 use crate::agents::PassTrigger;
-use crate::cluster::config_validation::ConfigValidations;
-use crate::cluster::mysqld_states::MysqldStates;
-use crate::cluster::resources::{CertificateExpiries, EventMessages, ValidatedSpec};
-use crate::cluster::upgrade_check::UpgradeChecks;
+use crate::model::pod_diagnosis::EventMessages;
+use crate::model::validated_spec::ValidatedSpec;
 use crate::pass::PassCounter;
 
 /// State shared by a cluster's resources task, which reconciles owned objects, and its HA task. The
@@ -48,6 +50,14 @@ pub struct ResourceReport {
     /// Warnings about the spec and Pods, for `status.warnings`.
     pub warnings: Vec<api::ClusterWarning>,
     pub expiries: CertificateExpiries,
+}
+
+/// Certificate expiry times as Unix timestamps.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct CertificateExpiries {
+    pub ca: Option<i64>,
+    /// Expiry of each instance's certificate, by instance name.
+    pub instances: BTreeMap<String, i64>,
 }
 
 impl ResourceReport {

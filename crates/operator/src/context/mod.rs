@@ -1,9 +1,17 @@
-//! State shared by all operator tasks, and state shared by the tasks of one cluster.
+//! State that the controllers share: per process in `Context`, and per cluster in
+//! `SharedClusterState`.
 
-pub(crate) mod addresses;
+pub(crate) mod agent_access;
 pub(crate) mod backup;
 mod caches;
 mod cluster_state;
+pub(crate) mod config_validation;
+pub(crate) mod crd_check;
+pub mod explanations;
+pub(crate) mod mysqld_states;
+pub(crate) mod service_name_locks;
+pub mod shard;
+pub(crate) mod upgrade_check;
 
 use std::sync::Arc;
 
@@ -15,17 +23,25 @@ use manifests::Platform;
 use tokio::sync::Semaphore;
 
 use crate::agents::ConnectionPacer;
-use crate::cluster::crd_check::CrdSchemaCheck;
-use crate::cluster::explain::PassExplanations;
-use crate::cluster::resources::GameDayMode;
-use crate::cluster::service_name_locks::ServiceNameLocks;
-use crate::cluster::shard::Shard;
 use crate::events::EventPublisher;
 use crate::k8s::budget::ApiBudget;
 use crate::metrics::Metrics;
+use crd_check::CrdSchemaCheck;
+use explanations::PassExplanations;
+use service_name_locks::ServiceNameLocks;
+use shard::Shard;
 
 pub use caches::Caches;
-pub use cluster_state::{ResourceReport, SharedClusterState};
+pub use cluster_state::{CertificateExpiries, ResourceReport, SharedClusterState};
+
+/// The operator's `--game-days` setting.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum GameDayMode {
+    /// Game days are disabled for all clusters. This is the default.
+    Off,
+    /// Game days are enabled for clusters whose spec allows them.
+    Armed,
+}
 
 /// Dependencies shared by all tasks.
 pub struct Context {

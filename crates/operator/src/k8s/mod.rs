@@ -1,6 +1,7 @@
 //! Kubernetes machinery shared by controllers: watch caches, diffs, conflicts and rate limits.
 
 pub(crate) mod api_error;
+pub(crate) mod apply;
 pub mod budget;
 pub mod cache;
 pub(crate) mod compare;

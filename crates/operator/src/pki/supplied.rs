@@ -37,7 +37,8 @@ pub(crate) fn root_certificates(bundle: &str) -> Vec<String> {
 pub(crate) fn verify(
     pair: &CertificateAndKey,
     roots: &[String],
-    (hosts, required): (&[String], &str),
+    hosts: &[String],
+    required: &str,
     at: OffsetDateTime,
 ) -> Result<(), String> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());

@@ -12,9 +12,8 @@ use wire::sql_object::{Operation, PATH, Request, Response, Sensitive};
 
 use super::readiness::{Problem, Reason};
 use super::resource::SqlResource;
-use crate::cluster::resources::cached_ca;
 use crate::context::Context;
-use crate::context::addresses::agent_address;
+use crate::context::agent_access::{agent_address, cached_ca};
 use crate::k8s::cache::ClusterKey;
 use crate::pki;
 

@@ -19,8 +19,8 @@ use super::readiness::{Problem, Readiness, Reason};
 use super::reconcile::Pass;
 use super::rotation::{self, Published, RotationStep};
 use super::secrets::{self, invalid_reference, secret_text};
-use crate::cluster::ordinal::parse_ordinal;
 use crate::events::{ClusterEvent, EventReason};
+use crate::model::ordinal::parse_ordinal;
 
 pub(super) async fn ensure(pass: &mut Pass<'_>, user: &MySQLUser) -> Result<Readiness, Problem> {
     let grace_period = grace_period(user)?;

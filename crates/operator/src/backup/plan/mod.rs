@@ -13,9 +13,9 @@ use super::job::{JobState, ObservedJob, Retry, has_spec_changed};
 use super::record_status::{self, current, is_finished};
 use super::report::{sentence, to_seconds, to_timestamp};
 use super::schedule::Schedule;
-use crate::cluster::ordinal::parse_ordinal;
 use crate::context::backup::CloneActivity;
 use crate::k8s::ownership::is_owned_by;
+use crate::model::ordinal::parse_ordinal;
 
 /// The trigger of a scheduled backup. The others are the archiver's reasons.
 const SCHEDULED: &str = "Schedule";

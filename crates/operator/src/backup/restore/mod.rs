@@ -16,10 +16,10 @@ use super::job::{
     JobState, ObservedJob, POD_NOT_STARTED, Retry, coarse_percent, describe_stage, has_spec_changed,
 };
 use super::report::{ConditionState, is_false, sentence, to_seconds, to_time};
-use crate::cluster::adoption::{has_foreign_data, is_adoption_requested};
-use crate::cluster::pvc_usage::is_cluster_pvc;
 use crate::context::backup::BackupReport;
 use crate::events::{ClusterEvent, EventReason};
+use crate::model::adoption::{has_foreign_data, is_adoption_requested};
+use crate::model::pvc_usage::is_cluster_pvc;
 
 /// The delays after the first, second and later failed Jobs.
 const RETRY_DELAY_SECONDS: [i64; 5] = [15, 30, 60, 120, 300];

@@ -1,13 +1,14 @@
 //! The HA loop's interface to the backup task: it waits for a restore, and announces clones.
 
 use api::{MySQLCluster, RESTORED};
+use katazuke_core::observed::{Job, JobKind};
 use katazuke_core::{Action, AgentCommand, Judgement, Plan, Situation};
 use wire::backup::STAGE_DONOR_BUSY;
 
 use super::decision::PassDecision;
 use crate::backup::awaits_restore;
-use crate::cluster::adoption::is_adoption_requested;
 use crate::context::backup::{CloneActivity, SharedBackupState};
+use crate::model::adoption::is_adoption_requested;
 
 /// Replaces the bootstrap plan, which would create Pods, until the first volume has its data.
 pub(super) fn wait_for_restore(
@@ -32,12 +33,12 @@ pub(super) fn wait_for_restore(
 /// cloning continues unless an instance waits for its donor.
 pub(super) fn share_clone_activity(backup: &SharedBackupState, decision: &PassDecision) {
     let observed = &decision.observed;
-    let jobs = observed
+    let clones: Vec<&Job> = observed
         .instances
         .keys()
-        .filter_map(|it| observed.agent(*it)?.job.as_ref());
-    let is_clone_job = |job: &&String| job.starts_with(&wire::JobKind::Clone.to_string());
-    let clones: Vec<&String> = jobs.filter(is_clone_job).collect();
+        .filter_map(|it| observed.agent(*it)?.job.as_ref())
+        .filter(|job| job.kind == JobKind::Clone)
+        .collect();
     let is_clone = |action: &Action| {
         matches!(
             action,
@@ -48,7 +49,10 @@ pub(super) fn share_clone_activity(backup: &SharedBackupState, decision: &PassDe
         )
     };
     let is_planned = matches!(&decision.plan, Plan::Do(all) if all.iter().any(is_clone));
-    if clones.iter().any(|job| job.ends_with(STAGE_DONOR_BUSY)) {
+    if clones
+        .iter()
+        .any(|job| job.description.ends_with(STAGE_DONOR_BUSY))
+    {
         backup.record_clone(CloneActivity::Blocked);
     }
     if !clones.is_empty() || is_planned {

@@ -9,7 +9,8 @@ use super::act;
 use super::error::{ActionError, PassError};
 use super::{metrics, status};
 use crate::cluster::endpoints::EndpointSliceError;
-use crate::cluster::record::{self, RecordParseError};
+use crate::model::record;
+use crate::model::record::RecordParseError;
 
 fn record_parse_error() -> RecordParseError {
     RecordParseError {

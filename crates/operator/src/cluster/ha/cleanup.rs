@@ -19,15 +19,15 @@ use super::act::pvcs::{GTIDS_BYTES_MAX, annotate_pvc};
 use super::observe::received_gtids;
 use super::status;
 use crate::agents::{AgentPool, AgentSnapshot};
-use crate::cluster::ordinal::parse_ordinal;
-use crate::cluster::pvc_usage::{
-    has_retention_annotation, is_cluster_pvc, mounted_pvc_names, mounts_pvc,
-};
-use crate::context::addresses::agent_addresses;
+use crate::context::agent_access::{agent_addresses, cached_ca};
 use crate::context::{Caches, Context, object_reference};
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::cache::ClusterKey;
 use crate::k8s::ownership::is_owned_by;
+use crate::model::ordinal::parse_ordinal;
+use crate::model::pvc_usage::{
+    has_retention_annotation, is_cluster_pvc, mounted_pvc_names, mounts_pvc,
+};
 
 /// How long to wait for Pods to terminate. Pods on an unreachable node never do.
 const POD_TERMINATION_TIMEOUT: Duration = Duration::from_mins(3);
@@ -101,7 +101,7 @@ impl PostDeletionCleanup {
 
     fn poll_agents(&mut self) {
         let caches = &self.context.caches;
-        let ca = crate::cluster::resources::cached_ca(caches, &self.key, &self.uid);
+        let ca = cached_ca(caches, &self.key, &self.uid);
         let desired = agent_addresses(caches, &self.key, &self.uid);
         let now = OffsetDateTime::now_utc();
         let heartbeat = Duration::from_millis(wire::HEARTBEAT_MILLISECONDS);

@@ -12,8 +12,8 @@ use tokio::time::Instant;
 use super::act::delays::DueActions;
 use super::notices::AgentNotices;
 use super::status;
-use crate::cluster::explain::PassExplanation;
 use crate::context::ResourceReport;
+use crate::context::explanations::PassExplanation;
 
 /// A snapshot with its judgement and plan.
 pub(super) struct PassDecision {

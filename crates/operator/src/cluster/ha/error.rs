@@ -5,9 +5,9 @@ use std::time::Duration;
 use api::MySQLCluster;
 use leader::NotLeader;
 
-use crate::cluster::crd_check::MissingCrdFields;
-use crate::cluster::record::RecordParseError;
+use crate::context::crd_check::MissingCrdFields;
 use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
+use crate::model::record::RecordParseError;
 
 /// An error that aborts a pass.
 #[derive(Debug, thiserror::Error)]

@@ -33,11 +33,11 @@ use super::requeue::{
 use super::status::writer::{StatusWriter, report_invalid_record};
 use super::{backup, resource_requests};
 use crate::agents::{AgentPool, AgentSnapshot, heartbeat_interval};
-use crate::cluster::record::read_ha_record;
-use crate::context::addresses::agent_addresses;
+use crate::context::agent_access::{agent_addresses, cached_ca};
 use crate::context::{Context, ResourceReport, SharedClusterState};
 use crate::k8s::cache::ClusterKey;
 use crate::metrics::ErrorStep;
+use crate::model::record::read_ha_record;
 
 /// Reconciles a cluster until it is deleted or leadership is lost, then cleans up.
 pub async fn run(
@@ -150,7 +150,7 @@ impl HaReconciler {
             shared,
             ..
         } = &self.cluster;
-        let ca = crate::cluster::resources::cached_ca(&context.caches, key, uid);
+        let ca = cached_ca(&context.caches, key, uid);
         let desired = agent_addresses(&context.caches, key, uid);
         let now = OffsetDateTime::now_utc();
         let heartbeat = heartbeat_interval(cached.spec.failover.silence_seconds);

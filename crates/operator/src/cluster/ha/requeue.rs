@@ -154,7 +154,7 @@ fn has_unresponsive_server(observed: &Observed) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use katazuke_core::{judge, notation};
+    use katazuke_core::judge;
 
     use super::*;
 
@@ -165,7 +165,7 @@ mod tests {
              shop-1: running=b executed=a:1-10 reads from=a acks pos=2:500 role=replica {acker}\n\
              shop-2: running=c executed=a:1-10 reads from=a acks pos=2:500 role=replica"
         );
-        let observed = notation::parse_snapshot(&snapshot).unwrap();
+        let observed = scenario::parse_snapshot(&snapshot).unwrap();
         let judgement = judge(&observed);
         assert_eq!(judgement.situation, Situation::Healthy);
         is_waiting(&observed, &judgement)

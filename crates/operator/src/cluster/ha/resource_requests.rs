@@ -11,10 +11,10 @@ use tokio::time::Instant;
 
 use super::managed_cluster::ManagedCluster;
 use crate::agents::{AgentPool, AgentSnapshot};
-use crate::cluster::config_validation::ConfigValidationResult;
-use crate::cluster::mysqld_states::StartOutcome;
-use crate::cluster::ordinal::parse_ordinal;
 use crate::context::SharedClusterState;
+use crate::context::config_validation::ConfigValidationResult;
+use crate::model::ordinal::parse_ordinal;
+use crate::model::start_outcome::StartOutcome;
 
 /// The delay before retrying when no agent could validate the configuration.
 const VALIDATION_RETRY_INTERVAL: Duration = Duration::from_millis(500);

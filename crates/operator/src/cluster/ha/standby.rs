@@ -92,7 +92,7 @@ mod tests {
                 "spec: replicas=1 source=promote\nrecord: v=3 e=1 primary=0/a k=0 {record}\n\
                  shop-0: running=a executed=a:1 {primary}\n"
             );
-            let observed = katazuke_core::notation::parse_snapshot(&snapshot).unwrap();
+            let observed = scenario::parse_snapshot(&snapshot).unwrap();
             let previous = SourceStatus {
                 phase: previous,
                 lag_seconds: None,

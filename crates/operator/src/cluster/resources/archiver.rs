@@ -9,10 +9,11 @@ use super::apply::Applier;
 use super::apply::name_conflicts::get_checking_name_conflict;
 use super::error::ReconcileError;
 use super::owned_objects::OwnedObjects;
-use super::pass::{Pass, is_bootstrapped};
-use super::validated_spec::ValidatedSpec;
-use crate::cluster::pvc_usage::own_and_adopted_uids;
+use super::pass::Pass;
 use crate::k8s::ownership::is_created_by;
+use crate::model::pvc_usage::own_and_adopted_uids;
+use crate::model::record::is_bootstrapped;
+use crate::model::validated_spec::ValidatedSpec;
 
 pub(super) async fn reconcile_archiver(
     pass: Pass<'_>,

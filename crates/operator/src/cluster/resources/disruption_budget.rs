@@ -6,8 +6,9 @@ use manifests::FieldManager;
 use super::apply::Applier;
 use super::error::ReconcileError;
 use super::owned_objects::OwnedObjects;
-use super::pass::{Pass, is_bootstrapped};
-use super::validated_spec::ValidatedSpec;
+use super::pass::Pass;
+use crate::model::record::is_bootstrapped;
+use crate::model::validated_spec::ValidatedSpec;
 
 pub(super) async fn reconcile_pdb(
     pass: Pass<'_>,

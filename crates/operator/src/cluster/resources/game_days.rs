@@ -2,25 +2,16 @@
 //! is issued for them and an existing one is deleted. The game day controller checks the
 //! namespace's opt-in itself.
 
-use std::fmt::Debug;
-
 use k8s_openapi::api::core::v1::Secret;
 use katazuke_core::conditions::Condition;
 use manifests::{GAME_DAYS_VARIABLE, OPERATOR_SERVICE_ACCOUNT, names};
 use wire::layout;
 
 use super::owned_objects::OwnedObjects;
-use super::secrets::{check_ownership, secret_value};
-use super::validated_spec::ValidatedSpec;
-
-/// The operator's `--game-days` setting.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum GameDayMode {
-    /// Game days are disabled for all clusters. This is the default.
-    Off,
-    /// Game days are enabled for clusters whose spec allows them.
-    Armed,
-}
+use super::secrets::check_ownership;
+use crate::context::GameDayMode;
+use crate::model::secrets::secret_value;
+use crate::model::validated_spec::ValidatedSpec;
 
 /// Whether the cluster should have a game day client certificate.
 pub(super) fn are_allowed(valid_spec: &ValidatedSpec, game_days: GameDayMode) -> bool {

@@ -11,8 +11,8 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::ResourceExt;
 
 use super::pass::Pass;
-use super::validated_spec::ValidatedSpec;
-use crate::cluster::ordinal::parse_ordinal;
+use crate::model::ordinal::parse_ordinal;
+use crate::model::validated_spec::ValidatedSpec;
 
 /// The owned objects by name.
 pub(super) struct OwnedObjects {

@@ -10,12 +10,12 @@ use katazuke_core::record::Ordinal;
 use kube::{Api, Resource};
 use tokio::time::Instant;
 
-use crate::cluster::ordinal::parse_ordinal;
 use crate::context::{Context, object_reference};
 use crate::events::ClusterEvent;
 use crate::k8s::cache::ClusterKey;
 use crate::k8s::ownership::is_created_by;
 use crate::k8s::write_limits::ObjectPath;
+use crate::model::ordinal::parse_ordinal;
 
 /// The cluster as a pass read it, and access to the API server, the caches and Events.
 #[derive(Clone, Copy)]
@@ -52,14 +52,4 @@ impl Pass<'_> {
             .filter_map(|(name, pod)| Some((parse_ordinal(&self.key.name, &name)?, pod)))
             .collect()
     }
-}
-
-/// Whether the cluster has ever had a primary. If so, a name conflict does not stop its other
-/// objects from being reconciled.
-pub(crate) fn is_bootstrapped(cluster: &MySQLCluster) -> bool {
-    let ha = cluster
-        .status
-        .as_ref()
-        .and_then(|status| status.ha.as_ref());
-    ha.is_some_and(|ha| ha.primary.is_some())
 }

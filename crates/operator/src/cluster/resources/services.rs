@@ -9,8 +9,9 @@ use super::apply::Applier;
 use super::apply::name_conflicts::{check_service_name_conflicts, get_checking_name_conflict};
 use super::error::ReconcileError;
 use super::owned_objects::OwnedObjects;
-use super::pass::{Pass, is_bootstrapped};
-use super::validated_spec::ValidatedSpec;
+use super::pass::Pass;
+use crate::model::record::is_bootstrapped;
+use crate::model::validated_spec::ValidatedSpec;
 
 /// Checks all Service names first, so that nothing is created for a new cluster with a name
 /// conflict.

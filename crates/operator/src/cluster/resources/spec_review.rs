@@ -1,6 +1,6 @@
 //! Decides whether a changed image and changed settings take effect.
 //!
-//! A running mysqld validates settings ([`crate::cluster::config_validation`]). The image check Pod
+//! A running mysqld validates settings ([`crate::context::config_validation`]). The image check Pod
 //! validates a new image together with its settings, and a new release series must also pass
 //! [`super::images::upgrade_hold`]. Until then, or after a refusal, the previous pair is used with
 //! the rest of the new spec. A new cluster's image is accepted unchecked.
@@ -15,17 +15,18 @@ use super::config::validation::{changed_immutable_settings, rolled_back_config, 
 use super::config::{has_previous_config, option_file, previous_spec};
 use super::error::ReconcileError;
 use super::images::check::review_image;
-use super::images::history::InstanceImage;
 use super::images::upgrade_hold::Upgrade;
 use super::images::{ImageAliases, matches_spec};
-use super::pass::{Pass, is_bootstrapped};
+use super::pass::Pass;
 use super::pods::admission::PodAdmission;
 use super::pods::health::unstable_sidecar;
-use super::pods::pending_reasons::EventMessages;
 use super::report::ReconciledState;
-use super::validated_spec::ValidatedSpec;
 use crate::context::SharedClusterState;
 use crate::k8s::ownership::{is_created_by, orphan_cluster_uid};
+use crate::model::image_history::InstanceImage;
+use crate::model::pod_diagnosis::EventMessages;
+use crate::model::record::is_bootstrapped;
+use crate::model::validated_spec::ValidatedSpec;
 
 /// The result of reviewing the current spec.
 #[derive(Default)]

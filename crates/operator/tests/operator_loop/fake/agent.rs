@@ -96,6 +96,10 @@ impl FakeAgent {
         Response::new(Full::new(response).boxed_unsync())
     }
 
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "a bootstrap needs only a few commands"
+    )]
     fn execute(&self, request: &CommandRequest) -> CommandResponse {
         let mut state = self.state.lock().unwrap();
         if request.revision.version < state.highest_revision.version {
@@ -127,26 +131,7 @@ impl FakeAgent {
                 server.offline = false;
             }),
             Command::EnsureApp => update_server(&mut state, |server| server.app_ready = true),
-            command @ (Command::Clone { .. }
-            | Command::RenewUuid
-            | Command::Follow { .. }
-            | Command::Admit { .. }
-            | Command::Fence
-            | Command::FenceSelf
-            | Command::CatchUp
-            | Command::ServeReads
-            | Command::OpenReads
-            | Command::CloseReads
-            | Command::Freeze { .. }
-            | Command::Kill
-            | Command::Stop
-            | Command::Trim { .. }
-            | Command::Discard { .. }
-            | Command::DiscardRelayLogs { .. }
-            | Command::PutBack { .. }
-            | Command::DropArchive { .. }
-            | Command::CommitEmpty { .. }
-            | Command::Peers) => {
+            command => {
                 outcome = CommandOutcome::Failed {
                     message: format!("{command:?} is not modelled"),
                 }

@@ -315,7 +315,7 @@ fn sync_ha_record(simulation: &Mutex<SimulationState>, clock: Clock, change: &Ch
     };
     let is_older = |record: &katazuke_core::Record| record.version < model.recorded_version();
     // Skip an HA record that a test has corrupted.
-    if let Ok(record) = operator::cluster::record::read_ha_record(&cluster) {
+    if let Ok(record) = operator::model::record::read_ha_record(&cluster) {
         if simulation.status_restored.contains(&change.key.name) && is_older(&record) {
             return;
         }

@@ -58,7 +58,7 @@ impl TlsTestEnv {
             identity: "operator-a".into(),
             agent_image: "katazuke:test".into(),
             watch_namespace: None,
-            shard: operator::cluster::shard::Shard::default(),
+            shard: operator::context::shard::Shard::default(),
             protect_crd: false,
             game_days: false,
             operator_faults: FaultAllowlist::default(),

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use dial::Backoff;
 use katazuke_core::record::Ordinal;
-use katazuke_core::{Action, AgentCommand, Observed, Situation};
+use katazuke_core::{Action, AgentCommand, Observed, Situation, Version};
 use tokio::time::Instant;
 
 const MIN_BACKOFF: Duration = Duration::from_millis(500);
@@ -30,7 +30,7 @@ pub(crate) struct CommandBackoff {
 #[derive(Debug)]
 struct FailedAttempt {
     /// The HA record version at the failure. A new version resets the backoff.
-    version: u64,
+    version: Version,
     at: Instant,
     delay: Duration,
     backoff: Backoff,
@@ -139,7 +139,6 @@ fn backoff_key(action: &Action) -> Option<(Ordinal, &'static str)> {
 
 #[cfg(test)]
 mod tests {
-    use katazuke_core::notation;
 
     use super::*;
 
@@ -153,7 +152,7 @@ mod tests {
 
     /// Counts the attempts of an always failing command, with one pass every 250 ms.
     fn count_attempts(situation: Situation, seconds: u32) -> usize {
-        let observed = notation::parse_snapshot("record: v=7 e=2 primary=0/a k=1").unwrap();
+        let observed = scenario::parse_snapshot("record: v=7 e=2 primary=0/a k=1").unwrap();
         let mut backoff = CommandBackoff::default();
         let start = Instant::now();
         let passes = (0..seconds * 4).map(|pass| start + Duration::from_millis(250) * pass);
@@ -181,7 +180,7 @@ mod tests {
     #[test]
     fn resets_on_new_record_or_success() {
         let observed = |version: u64| {
-            notation::parse_snapshot(&format!("record: v={version} e=2 primary=0/a k=1")).unwrap()
+            scenario::parse_snapshot(&format!("record: v={version} e=2 primary=0/a k=1")).unwrap()
         };
         let now = Instant::now();
         let mut backoff = CommandBackoff::default();

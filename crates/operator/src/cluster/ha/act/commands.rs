@@ -34,8 +34,8 @@ pub(crate) fn build_request(
         cluster_uid: cluster.uid.to_owned(),
         uuid,
         revision: RecordRevision {
-            version: record.version,
-            epoch: record.epoch,
+            version: record.version.0,
+            epoch: record.epoch.0,
         },
         peers: allowed_peers(observed, to),
         topology: Some(build_topology(cluster, observed)),
@@ -122,7 +122,7 @@ fn to_wire_command(cluster: &ClusterIdentity<'_>, command: &AgentCommand) -> Com
         },
         AgentCommand::Boot => Command::Boot,
         AgentCommand::Resume => Command::Resume,
-        AgentCommand::Follow {
+        AgentCommand::StartReplication {
             source,
             source_uuid,
             within,
@@ -154,12 +154,12 @@ fn to_wire_command(cluster: &ClusterIdentity<'_>, command: &AgentCommand) -> Com
         },
         AgentCommand::RenewUuid => Command::RenewUuid,
         AgentCommand::Stop => Command::Stop,
-        AgentCommand::Trim { epoch, kept } => Command::Trim {
-            epoch: *epoch,
+        AgentCommand::TruncateBinlog { epoch, kept } => Command::Trim {
+            epoch: epoch.0,
             kept: kept.clone(),
         },
         AgentCommand::Discard { epoch, kept } => Command::Discard {
-            epoch: *epoch,
+            epoch: epoch.0,
             kept: kept.clone(),
         },
         AgentCommand::DiscardRelayLogs { kept } => Command::DiscardRelayLogs { kept: kept.clone() },
@@ -177,7 +177,7 @@ fn to_wire_command(cluster: &ClusterIdentity<'_>, command: &AgentCommand) -> Com
         AgentCommand::CommitEmpty { gtids } => Command::CommitEmpty {
             gtids: gtids.clone(),
         },
-        AgentCommand::PutBack { settings } => Command::PutBack {
+        AgentCommand::RevertSettings { settings } => Command::PutBack {
             settings: settings.clone(),
         },
     }
@@ -193,7 +193,7 @@ mod tests {
         let snapshot = "record: v=9 e=3 primary=0/a/i1 k=1 ackers=1/b/i2 watermark=a:1-4 transition=failover/fencing/9/0/-\n\
                        shop-0: running=a executed=a:1-5 k=1 end=1:100 writes role=primary\n\
                        shop-1: running=b executed=a:1-5 reads from=a acks pos=1:100 role=replica\n";
-        let observed = katazuke_core::notation::parse_snapshot(snapshot).unwrap();
+        let observed = scenario::parse_snapshot(snapshot).unwrap();
         let cluster = ClusterIdentity {
             name: "shop",
             namespace: "db",

@@ -25,18 +25,18 @@ use wire::CommandOutcome;
 use super::error::ActionError;
 use super::observe::labels_for_role;
 use crate::agents::{AgentClient, AgentPool, AgentRequestError};
-use crate::cluster::adoption::is_adoption_requested;
-use crate::cluster::crd_check::MissingCrdFields;
 use crate::cluster::endpoints::FallbackEndpointSlice;
-use crate::cluster::pvc_usage::is_cluster_pvc;
-use crate::cluster::record;
-use crate::cluster::resources::ValidatedSpec;
 use crate::cluster::{label_repair, role_labels};
+use crate::context::crd_check::MissingCrdFields;
 use crate::context::{Context, object_reference};
 use crate::k8s::merge::merge_patch;
 use crate::k8s::ownership::is_created_by;
 use crate::k8s::write_limits::ObjectPath;
 use crate::metrics::{CommandLabels, CommandOutcomeLabels};
+use crate::model::adoption::is_adoption_requested;
+use crate::model::pvc_usage::is_cluster_pvc;
+use crate::model::record;
+use crate::model::validated_spec::ValidatedSpec;
 use commands::ClusterIdentity;
 pub(super) use outcome::ActionOutcome;
 use pvcs::PvcRef;
@@ -273,8 +273,7 @@ async fn set_role_label(
         let namespace = object.namespace;
         return Err(ActionError::RoleLabelRateLimited { namespace, name });
     }
-    let labelled =
-        role_labels::set_role_labels(&api, (&name, &pod.uid), labels_for_role(role)).await;
+    let labelled = role_labels::set_role_labels(&api, &name, &pod.uid, labels_for_role(role)).await;
     let role_labels::RoleLabelUpdate {
         previous_managers,
         version,
@@ -404,7 +403,7 @@ async fn ensure_pvc(
     let pvc = pvcs::size_new_pvc(ctx, &spec.cluster().storage, pvc)
         .await
         .map_err(failed)?;
-    let pvc = crate::cluster::resources::to_apply_patch(&pvc);
+    let pvc = crate::k8s::apply::to_apply_patch(&pvc);
     api.patch(&name, &params, &Patch::Apply(&pvc))
         .await
         .map_err(failed)?;

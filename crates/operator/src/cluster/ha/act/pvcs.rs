@@ -18,10 +18,10 @@ use super::{ActionContext, ActionOutcome, namespaced_api};
 use crate::cluster::ha::error::ActionError;
 use crate::cluster::ha::status;
 use crate::cluster::pvc_replacement::{is_created_for, mark_created_for};
-use crate::cluster::pvc_usage::{
+use crate::cluster::resources::grow_pvc_to_match;
+use crate::model::pvc_usage::{
     has_retention_annotation, is_cluster_pvc, mounts_pvc, terminating_pvc_of,
 };
-use crate::cluster::resources::grow_pvc_to_match;
 
 /// Longer GTID sets are omitted, because Kubernetes limits an object's annotations to 256 KiB.
 pub(crate) const GTIDS_BYTES_MAX: usize = 128 * 1024;

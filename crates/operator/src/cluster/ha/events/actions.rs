@@ -174,7 +174,7 @@ fn command_event(
         AgentCommand::Clone { .. } => {
             Some((EventReason::InstanceCloning, "Cloning started.".to_owned()))
         }
-        AgentCommand::Trim { epoch, kept: _ } => Some((
+        AgentCommand::TruncateBinlog { epoch, kept: _ } => Some((
             EventReason::TailTrimmed,
             binlog_truncation_message(observed, target, *epoch)?,
         )),
@@ -200,7 +200,7 @@ fn command_event(
             EventReason::ErrantReconciled,
             format!("Committed empty transactions for errant GTIDs that changed no data: {gtids}"),
         )),
-        AgentCommand::PutBack { settings } => Some((
+        AgentCommand::RevertSettings { settings } => Some((
             EventReason::SettingPutBack,
             reverted_variables_message(observed, target, settings)?,
         )),

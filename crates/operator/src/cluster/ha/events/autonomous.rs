@@ -41,7 +41,7 @@ mod tests {
         let snapshot = "record: v=4 e=1 primary=0/a k=1 ackers=1/b\n\
                        shop-0: running=a executed=a:1-5 k=1 end=1:100 writes role=primary\n\
                        shop-1: running=b executed=a:1-5 reads from=a acks pos=1:100 role=replica\n";
-        let mut observed = katazuke_core::notation::parse_snapshot(snapshot).unwrap();
+        let mut observed = scenario::parse_snapshot(snapshot).unwrap();
         let run_pass =
             |observed: &Observed, previous: &mut BTreeMap<Ordinal, InstanceEventState>| {
                 let reports = katazuke_core::conditions::instance_reports(observed);

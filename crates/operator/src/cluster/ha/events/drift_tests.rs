@@ -2,14 +2,14 @@
 
 use tokio::time::Instant;
 
-use katazuke_core::{judge, notation, plan};
+use katazuke_core::{judge, plan};
 
 use super::*;
 use crate::cluster::ha::act::{ActionOutcome, ExecutedAction};
 
 #[test]
 fn reconciliation_event_names_the_gtids() {
-    let observed = notation::parse_snapshot(
+    let observed = scenario::parse_snapshot(
         "record: v=7 e=2 primary=0/a k=1 ackers=1/b
 shop-0: running=a executed=a:1-10 writes k=1 end=2:500 role=primary
 shop-1: running=b executed=a:1-10,b:1 no-op=b:1 reads from=a acks pos=2:500 role=replica",
@@ -34,7 +34,7 @@ shop-1: running=b executed=a:1-10,b:1 no-op=b:1 reads from=a acks pos=2:500 role
 
 #[test]
 fn revert_event_names_the_spec_field() {
-    let observed = notation::parse_snapshot(
+    let observed = scenario::parse_snapshot(
         "record: v=7 e=2 primary=0/a k=1 ackers=1/b
 shop-0: running=a executed=a:1-10 writes k=1 end=2:500 role=primary
 shop-1: running=b executed=a:1-10 reads from=a acks pos=2:500 role=replica drift=sync_relay_log/0/10000 drift=sync_binlog/0/1",

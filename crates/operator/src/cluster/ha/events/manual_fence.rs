@@ -8,8 +8,8 @@ use katazuke_core::conditions::InstanceReport;
 use katazuke_core::record::Ordinal;
 
 use super::{HaEvent, InstanceEventState, instance_event};
-use crate::cluster::ordinal::parse_ordinal;
 use crate::events::EventReason;
+use crate::model::ordinal::parse_ordinal;
 
 /// The situation of a manually fenced instance in `status.instances`.
 pub(crate) const FENCED: &str = "Fenced";

@@ -15,7 +15,7 @@ mod situations;
 use std::collections::BTreeMap;
 
 use katazuke_core::conditions::InstanceReport;
-use katazuke_core::observed::{Comparison, SourceState};
+use katazuke_core::observed::{Agent, Comparison, SourceState};
 use katazuke_core::record::{
     Ordinal, Record, Transition, TransitionPhase, TransitionType, request_id,
 };
@@ -347,9 +347,7 @@ pub(super) fn instance_change_events(
         let previous = previous_states.get(&ordinal).cloned().unwrap_or_default();
         let state = InstanceEventState {
             situation: report.situation,
-            cloning: agent
-                .and_then(|agent| agent.job.as_deref())
-                .is_some_and(|job| job.starts_with("Clone")),
+            cloning: agent.is_some_and(Agent::is_cloning),
             job_failure: agent.and_then(|agent| agent.job_failure.clone()),
             pod_problem: pod.and_then(|pod| pod.problem.clone()),
             autonomous_resume: agent.and_then(|agent| agent.resumed_autonomously.clone()),

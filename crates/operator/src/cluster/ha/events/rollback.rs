@@ -1,16 +1,16 @@
 //! Event messages for rolling back transactions by binlog truncation or re-cloning.
 
-use katazuke_core::Observed;
 use katazuke_core::observed::Agent;
 use katazuke_core::record::Ordinal;
 use katazuke_core::replication::replica_state::{ReplicaState, classify_replica};
+use katazuke_core::{Epoch, Observed};
 
 /// Describes a binlog truncation. A command that resumes one finds no errant transactions, so it is
 /// reported only once.
 pub(super) fn binlog_truncation_message(
     observed: &Observed,
     ordinal: Ordinal,
-    epoch: u64,
+    epoch: Epoch,
 ) -> Option<String> {
     let ReplicaState::NeedsTruncation { errant, .. } = classify_replica(observed, ordinal) else {
         return None;
@@ -26,7 +26,7 @@ pub(super) fn binlog_truncation_message(
     })
 }
 
-pub(super) fn reclone_message(observed: &Observed, ordinal: Ordinal, epoch: u64) -> String {
+pub(super) fn reclone_message(observed: &Observed, ordinal: Ordinal, epoch: Epoch) -> String {
     let outcome = "are being saved to a file and rolled back by re-cloning the instance";
     let ReplicaState::NeedsReclone { errant, reason, .. } = classify_replica(observed, ordinal)
     else {

@@ -2,7 +2,7 @@
 
 use tokio::time::Instant;
 
-use katazuke_core::{judge, notation, plan};
+use katazuke_core::{judge, plan};
 
 use super::*;
 use crate::cluster::ha::act::{ActionOutcome, ExecutedAction};
@@ -15,7 +15,7 @@ shop-0: ";
 
 /// Returns the event emitted when the first planned action starts.
 fn first_action_event(shop_0: &str) -> Option<(EventReason, String)> {
-    let observed = notation::parse_snapshot(&format!("{CLUSTER}{shop_0}")).unwrap();
+    let observed = scenario::parse_snapshot(&format!("{CLUSTER}{shop_0}")).unwrap();
     let katazuke_core::Plan::Do(actions) = plan(&observed, &judge(&observed)) else {
         panic!("nothing is planned for {shop_0}")
     };

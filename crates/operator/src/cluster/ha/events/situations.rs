@@ -58,7 +58,7 @@ mod tests {
     fn reports_resume_except_after_bootstrap() {
         let emitted = |record: &str, previous| {
             let snapshot = format!("spec: replicas=1\nrecord: {record}\nshop-0: gated=a\n");
-            let observed = katazuke_core::notation::parse_snapshot(&snapshot).unwrap();
+            let observed = scenario::parse_snapshot(&snapshot).unwrap();
             let judgement = judge(&observed);
             assert_eq!(judgement.situation, Situation::Resuming);
             situation_change_event(Some(previous), &observed, &judgement)

@@ -60,7 +60,7 @@ impl ClusterMetrics {
             .count();
         let unused_pvcs = observed.unused_pvcs.present().map_or(0, Vec::len);
         for (gauge, value) in [
-            (&metrics.epoch, gauge_value(observed.record.epoch)),
+            (&metrics.epoch, gauge_value(observed.record.epoch.0)),
             (&metrics.ackers, gauge_value(observed.record.ackers.len())),
             (&metrics.acknowledgements, gauge_value(observed.record.k)),
             (&metrics.unused_pvcs, gauge_value(unused_pvcs)),

@@ -53,7 +53,7 @@ mod tests {
             id: "failover-3".into(),
             kind: TransitionType::Failover,
             step,
-            since,
+            since: katazuke_core::Version(since),
             from: None,
             to: None,
             out: Vec::new(),

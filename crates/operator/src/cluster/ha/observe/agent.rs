@@ -3,18 +3,19 @@
 use gtid::GtidSet;
 use k8s_openapi::jiff::Timestamp;
 use katazuke_core::observed::{
-    Agent, BinlogCoordinates, BinlogSummary, ClientAccess, DataDirState, Mysqld, ReceiverState,
-    RelayLogDurability, Replication, RollbackArchive, RollbackMarker, RollbackMethod, Server,
-    SettingDrift, Volume,
+    Agent, BinlogCoordinates, BinlogSummary, ClientAccess, DataDirState, Job, Mysqld,
+    ReceiverState, RelayLogDurability, Replication, ReplicationError, RollbackArchive,
+    RollbackMarker, RollbackMethod, Server, SettingDrift, Volume,
 };
 use katazuke_core::storage::disk_space::DiskSpace;
 use katazuke_core::storage::fsync_latency::FsyncLatency;
+use katazuke_core::{Epoch, Version};
 use wire::instance_of_peer;
 
 use super::stored_topology;
 use crate::agents::ReachableAgent;
 use crate::cluster::ha::standby;
-use crate::cluster::ordinal::parse_ordinal;
+use crate::model::ordinal::parse_ordinal;
 
 /// Returns the GTIDs that the agent reports on its volume.
 pub(crate) fn received_gtids(cluster: &str, agent: &ReachableAgent) -> Option<GtidSet> {
@@ -30,9 +31,9 @@ pub(super) fn convert_agent_state(
     let state = &agent.state;
     Agent {
         incarnation: state.incarnation.clone(),
-        seen_version: state.highest_revision.version,
-        self_fenced: state.self_fenced.map(|stamp| stamp.version),
-        not_strict: state.not_strict.iter().copied().collect(),
+        seen_version: Version(state.highest_revision.version),
+        self_fenced: state.self_fenced.map(|stamp| Version(stamp.version)),
+        not_strict: state.not_strict.iter().copied().map(Epoch).collect(),
         volume: convert_volume(&state.volume),
         mysqld: convert_mysqld(cluster, &state.mysqld),
         no_op_gtids: no_op_gtids(state),
@@ -41,7 +42,7 @@ pub(super) fn convert_agent_state(
         job: state
             .job
             .as_ref()
-            .map(|job| format!("{}: {}", job.kind, job.stage)),
+            .map(|job| Job::parse(&format!("{}: {}", job.kind, job.stage))),
         job_failure: state.job_failure.clone(),
         unchanged_milliseconds: agent.unchanged_milliseconds,
         unresponsive_milliseconds: agent.unanswered_milliseconds,
@@ -135,7 +136,7 @@ fn convert_volume(volume: &wire::VolumeState) -> Volume {
 fn convert_rollback(rollback: &wire::RollbackMarker) -> RollbackMarker {
     RollbackMarker {
         uuid: rollback.uuid,
-        epoch: rollback.epoch,
+        epoch: Epoch(rollback.epoch),
         kept: rollback.kept.clone(),
         method: match rollback.method {
             wire::RollbackMethod::Trim => RollbackMethod::Truncate,
@@ -160,7 +161,7 @@ fn convert_mysqld(cluster: &str, mysqld: &wire::MysqldState) -> Mysqld {
 
 fn convert_server(cluster: &str, server: &wire::ServerState) -> Server {
     Server {
-        as_of_version: server.as_of.version,
+        as_of_version: Version(server.as_of.version),
         uuid: server.uuid,
         version: parse_mysql_version(&server.version),
         executed: server.executed.clone(),
@@ -221,8 +222,14 @@ fn convert_replication(replication: &wire::ReplicationStatus) -> Replication {
         lag_seconds: replication.lag_seconds,
         applier_lock_wait: replication.applier_waits.clone(),
         relay_log_full: replication.relay_log_full,
-        receiver_error: replication.receiver_error.clone(),
-        applier_error: replication.applier_error.clone(),
+        receiver_error: replication
+            .receiver_error
+            .as_deref()
+            .map(ReplicationError::parse),
+        applier_error: replication
+            .applier_error
+            .as_deref()
+            .map(ReplicationError::parse),
     }
 }
 

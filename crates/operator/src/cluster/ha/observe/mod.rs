@@ -32,14 +32,15 @@ pub(super) use agent::received_gtids;
 use super::events::FENCED;
 use super::observe::role_labels::RoleLabelCache;
 use crate::agents::AgentSnapshot;
-use crate::cluster::adoption::{adoption_facts, is_adoption_requested};
-use crate::cluster::ordinal::parse_ordinal;
-use crate::cluster::pvc_usage::{has_retention_annotation, is_cluster_pvc, own_and_adopted_uids};
-use crate::cluster::record::durability_from_api;
-use crate::cluster::resources::EventMessages;
-use crate::cluster::{pod_diagnosis, pvc_replacement};
+use crate::cluster::pvc_replacement;
 use crate::k8s::labels;
 use crate::k8s::ownership::orphan_cluster_uid;
+use crate::model::adoption::{adoption_facts, is_adoption_requested};
+use crate::model::ordinal::parse_ordinal;
+use crate::model::pod_diagnosis;
+use crate::model::pod_diagnosis::EventMessages;
+use crate::model::pvc_usage::{has_retention_annotation, is_cluster_pvc, own_and_adopted_uids};
+use crate::model::record::durability_from_api;
 
 /// The inputs from which a snapshot is built.
 pub(super) struct SnapshotInputs<'a> {

@@ -15,8 +15,8 @@ use crate::agents::{AgentPool, AgentSnapshot};
 use crate::cluster::ha::act::{ActionOutcome, ExecutedAction};
 use crate::cluster::ha::managed_cluster::ManagedCluster;
 use crate::cluster::ha::status::now_seconds;
-use crate::cluster::record::{RecordParseError, read_ha_record};
 use crate::context::ResourceReport;
+use crate::model::record::{RecordParseError, read_ha_record};
 
 pub(in crate::cluster::ha) struct Observer {
     /// The origin of the monotonic time in `waits`. The timers restart on a leader change.
@@ -89,11 +89,8 @@ impl Observer {
                 Action::SendCommand { to, command, .. },
                 Ok(ActionOutcome::Refused { message, .. }),
             ) => {
-                let refusal = RejectedCommand {
-                    command: command.name().to_owned(),
-                    version: observed.record.version,
-                    message: message.clone(),
-                };
+                let refusal =
+                    RejectedCommand::parse(command.name(), observed.record.version, message);
                 self.refusals.insert(*to, refusal);
             }
             (Action::SendCommand { to, .. }, Ok(ActionOutcome::Done | ActionOutcome::Started)) => {

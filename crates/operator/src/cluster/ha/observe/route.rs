@@ -8,7 +8,7 @@ use katazuke_core::replication::routing::PrimaryEndpoints;
 use manifests::names;
 
 use crate::cluster::endpoints::{belongs_to_service, is_fallback_slice};
-use crate::cluster::ordinal::parse_ordinal;
+use crate::model::ordinal::parse_ordinal;
 
 /// Returns the instances that the Service routes to, or `None` if Kubernetes has not created an
 /// EndpointSlice for it.

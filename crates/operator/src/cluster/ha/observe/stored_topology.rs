@@ -5,9 +5,10 @@
 use katazuke_core::autonomous::StoredTopology;
 use katazuke_core::observed::StoredRecord;
 use katazuke_core::record::Member;
+use katazuke_core::{Epoch, Version};
 
-use crate::cluster::ordinal::parse_ordinal;
-use crate::cluster::record::durability_from_wire;
+use crate::model::ordinal::parse_ordinal;
+use crate::model::record::durability_from_wire;
 
 /// Converts the stored topology if it belongs to one of `uids`: this cluster or the adopted one.
 pub(super) fn observe_stored_topology(
@@ -56,8 +57,8 @@ fn convert_topology(
         None => None,
     };
     Some(StoredTopology {
-        version: seen.version,
-        epoch: seen.epoch,
+        version: Version(seen.version),
+        epoch: Epoch(seen.epoch),
         instances: *instances,
         primary,
         k: *k,

@@ -4,6 +4,7 @@ use katazuke_core::observed::{
     ClientAccess, Mysqld, RetentionMark, RetentionReason, StoredRecord, Volume,
 };
 use katazuke_core::record::VolumeGeneration;
+use katazuke_core::{Epoch, Version};
 
 use super::*;
 use crate::agents::ReachableAgent;
@@ -126,7 +127,7 @@ fn converts_primary_with_waiters_drift_and_unparsable_binlog() {
     };
     assert_eq!(server.access, ClientAccess::Writes);
     assert_eq!(server.version, (9, 7, 4));
-    assert_eq!(server.as_of_version, 3);
+    assert_eq!(server.as_of_version, Version(3));
     assert_eq!(server.semi_sync, Some(1));
     assert!(server.has_waiting_commits);
     let converted: Vec<String> = server.drift.iter().map(ToString::to_string).collect();
@@ -136,7 +137,7 @@ fn converts_primary_with_waiters_drift_and_unparsable_binlog() {
         panic!("{seen:?}")
     };
     assert!(disk.last_binlogs.iter().all(|tail| tail.stopped));
-    assert_eq!((seen.seen_version, seen.not_strict.len()), (4, 1));
+    assert_eq!((seen.seen_version, seen.not_strict.len()), (Version(4), 1));
     assert_eq!(seen.source_silent_milliseconds, Some(30));
 }
 
@@ -241,7 +242,7 @@ fn parses_approval_annotations() {
                 approval::ApprovalKind::AcceptLoss,
                 value.as_str(),
                 &Ok(approval::ApprovedAction::Promote {
-                    epoch: 2,
+                    epoch: Epoch(2),
                     instance: Ordinal(1),
                     gtids: format!("{A}:1-5").parse().unwrap(),
                 }),
@@ -383,8 +384,8 @@ fn stored_topology_must_be_valid_and_match_cluster() {
     let own = StoredRecord::Record {
         topology: Box::new(katazuke_core::autonomous::StoredTopology {
             standby: false,
-            version: 4,
-            epoch: 1,
+            version: Version(4),
+            epoch: Epoch(1),
             instances: 2,
             primary: Some(katazuke_core::Member {
                 ordinal: Ordinal(0),

@@ -10,7 +10,7 @@ use kube::ResourceExt;
 use manifests::{labels, names};
 
 use super::{SnapshotInputs, cache_not_synced};
-use crate::cluster::pvc_usage::{is_cluster_pvc, mounts_pvc};
+use crate::model::pvc_usage::{is_cluster_pvc, mounts_pvc};
 
 pub(super) fn find_unused_pvcs(inputs: &SnapshotInputs<'_>, replicas: u32) -> Seen<Vec<UnusedPvc>> {
     let (Some(pods), Some(pvcs)) = (&inputs.pods, &inputs.pvcs) else {

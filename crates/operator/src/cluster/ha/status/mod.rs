@@ -22,10 +22,10 @@ use serde_json::json;
 use super::error::PassError;
 use super::events::rollback_archives;
 use super::notices::PublishedNotices;
-use crate::cluster::record::RecordParseError;
 use crate::context::ResourceReport;
 use crate::context::backup::BackupReport;
 use crate::k8s::merge::merge_patch;
+use crate::model::record::RecordParseError;
 
 /// The situation reported for an invalid HA record. It is not a `Situation` variant, because
 /// `judge` only receives valid records.

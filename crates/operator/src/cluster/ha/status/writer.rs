@@ -12,9 +12,9 @@ use crate::cluster::ha::error::PassError;
 use crate::cluster::ha::managed_cluster::ManagedCluster;
 use crate::cluster::ha::metrics::{ClusterMetrics, is_changing_primary};
 use crate::cluster::ha::notices::PublishedNotices;
-use crate::cluster::record::RecordParseError;
 use crate::context::{ResourceReport, object_reference};
 use crate::events::{ClusterEvent, EventReason};
+use crate::model::record::RecordParseError;
 
 /// The longest that a status write is deferred, for message-only changes or a change of primary.
 const MAX_STATUS_DELAY: Duration = Duration::from_secs(2);

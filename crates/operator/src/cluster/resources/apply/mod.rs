@@ -21,12 +21,12 @@ use manifests::{ConflictPolicy, FieldManager, field_manager};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
 use tokio::time::Instant;
 
 use super::error::ReconcileError;
 use super::pass::Pass;
 use crate::events::{ClusterEvent, EventReason};
+use crate::k8s::apply::{digest, set_applied_hash, to_manifest};
 use crate::k8s::compare::{differences, matches_desired, remove_field};
 use crate::k8s::conflict::{
     ADMISSION_MANAGER, ApplyConflict, ConflictingField, conflicting_fields, last_external_manager,
@@ -486,45 +486,4 @@ fn foreign_controller<K: ResourceExt>(live: &K, desired: &K) -> Option<String> {
         .find(|owner| owner.controller == Some(true))?;
     let other = cluster_uid.is_some_and(|cluster_uid| cluster_uid != controller.uid);
     other.then(|| format!("{} {}", controller.kind, controller.name))
-}
-
-/// Serializes an object with `apiVersion` and `kind`, and without its status.
-fn to_manifest<K: Resource<DynamicType = ()> + Serialize>(object: &K) -> Value {
-    let mut value = serde_json::to_value(object).unwrap_or_default();
-    value["apiVersion"] = json!(K::api_version(&()));
-    value["kind"] = json!(K::kind(&()));
-    if let Some(fields) = value.as_object_mut() {
-        fields.remove("status");
-    }
-    value
-}
-
-/// Serializes an object for server-side apply, including the applied-hash annotation.
-pub fn to_apply_patch<K: Resource<DynamicType = ()> + Serialize>(object: &K) -> Value {
-    let mut value = to_manifest(object);
-    let digest = digest(&value);
-    set_applied_hash(&mut value, &digest);
-    value
-}
-
-/// Whether `desired` is the state that was last applied to `live`.
-pub(super) fn is_applied<K>(live: &K, desired: &K) -> bool
-where
-    K: Resource<DynamicType = ()> + Serialize,
-{
-    live.annotations().get(labels::APPLIED_HASH) == Some(&digest(&to_manifest(desired)))
-}
-
-fn digest(value: &Value) -> String {
-    let bytes = serde_json::to_vec(value).unwrap_or_default();
-    let hash = Sha256::digest(bytes);
-    let short = hash
-        .iter()
-        .take(8)
-        .fold(0_u64, |sum, byte| sum << 8 | u64::from(*byte));
-    format!("{short:016x}")
-}
-
-fn set_applied_hash(value: &mut Value, digest: &str) {
-    value["metadata"]["annotations"][labels::APPLIED_HASH] = json!(digest);
 }

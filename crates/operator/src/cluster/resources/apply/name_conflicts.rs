@@ -14,8 +14,9 @@ use serde::de::DeserializeOwned;
 
 use super::kind;
 use crate::cluster::resources::error::ReconcileError;
-use crate::cluster::resources::pass::{Pass, is_bootstrapped};
+use crate::cluster::resources::pass::Pass;
 use crate::k8s::cache::{Cache, ClusterKey};
+use crate::model::record::is_bootstrapped;
 
 /// Returns the name of another existing cluster that controls `object`, or that its labels identify
 /// if it has no controller.

@@ -17,9 +17,9 @@ use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::game_days;
 use crate::cluster::resources::owned_objects::OwnedObjects;
 use crate::cluster::resources::pass::Pass;
-use crate::cluster::resources::validated_spec::ValidatedSpec;
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::ownership::is_owned_by;
+use crate::model::validated_spec::ValidatedSpec;
 
 /// Prunes each kind independently.
 pub(crate) async fn prune_objects(

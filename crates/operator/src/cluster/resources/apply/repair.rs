@@ -20,10 +20,10 @@ use super::{FieldDrift, kind, revert_message};
 use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::owned_objects::OwnedObjects;
 use crate::cluster::resources::pass::Pass;
-use crate::cluster::resources::validated_spec::ValidatedSpec;
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::conflict::last_external_manager;
 use crate::k8s::ownership::{is_created_by, is_owned_by};
+use crate::model::validated_spec::ValidatedSpec;
 
 /// The keys and values of a Secret.
 pub(crate) type SecretData = BTreeMap<String, ByteString>;

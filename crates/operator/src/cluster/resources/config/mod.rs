@@ -16,8 +16,8 @@ use super::error::ReconcileError;
 use super::images::{matches_spec, mysqld_image};
 use super::owned_objects::OwnedObjects;
 use super::pass::Pass;
-use super::validated_spec::ValidatedSpec;
 use crate::k8s::ownership::is_created_by;
+use crate::model::validated_spec::ValidatedSpec;
 
 /// ConfigMap annotation with the image of new Pods.
 const ACCEPTED_IMAGE: &str = "mysql.katazuke.dev/accepted-image";

@@ -12,13 +12,13 @@ use mycnf::option_name;
 use tokio::time::Instant;
 use wire::variables::parse_size;
 
-use crate::cluster::config_validation::ConfigValidationResult;
-use crate::cluster::resources::images::history::InstanceImage;
 use crate::cluster::resources::images::matches_spec;
 use crate::cluster::resources::pass::Pass;
-use crate::cluster::resources::validated_spec::ValidatedSpec;
 use crate::context::SharedClusterState;
+use crate::context::config_validation::ConfigValidationResult;
 use crate::events::{ClusterEvent, EventReason};
+use crate::model::image_history::InstanceImage;
+use crate::model::validated_spec::ValidatedSpec;
 
 /// Settings that are fixed when the data directory is initialized, with their defaults.
 const IMMUTABLE_SETTINGS: [(&str, &str); 2] = [

@@ -9,15 +9,14 @@ use kube::api::{DeleteParams, PostParams, Preconditions};
 use kube::{Api, ResourceExt};
 use manifests::{FieldManager, ValidatedCluster, image_check};
 
-use super::history::{ImageHistory, ImageStep, InstanceImage, Series};
-use crate::cluster::pod_diagnosis::diagnose_pod;
 use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::pass::Pass;
-use crate::cluster::resources::pods::pending_reasons::EventMessages;
 use crate::cluster::resources::report::ReconciledState;
 use crate::cluster::resources::spec_review::SpecReview;
-use crate::cluster::resources::validated_spec::ValidatedSpec;
 use crate::k8s::ownership::is_owned_by;
+use crate::model::image_history::{ImageHistory, ImageStep, InstanceImage, Series};
+use crate::model::pod_diagnosis::{EventMessages, diagnose_pod};
+use crate::model::validated_spec::ValidatedSpec;
 
 enum CheckOutcome {
     /// The image is usable and has this MySQL release series.

@@ -2,7 +2,6 @@
 //! started with it.
 
 pub(super) mod check;
-pub(super) mod history;
 pub(super) mod upgrade_hold;
 
 use std::collections::BTreeSet;
@@ -14,12 +13,12 @@ use katazuke_core::record::Ordinal;
 use kube::ResourceExt;
 
 use super::pass::Pass;
-use super::pods::pending_reasons::EventMessages;
-use super::validated_spec::{ValidatedSpec, instance_identity};
-use crate::cluster::mysqld_states::{MysqldStates, StartOutcome};
-use crate::cluster::pod_diagnosis::diagnose_pod;
-use crate::cluster::record::read_ha_record;
-use history::InstanceImage;
+use crate::context::mysqld_states::MysqldStates;
+use crate::model::image_history::InstanceImage;
+use crate::model::pod_diagnosis::{EventMessages, diagnose_pod};
+use crate::model::record::read_ha_record;
+use crate::model::start_outcome::StartOutcome;
+use crate::model::validated_spec::{ValidatedSpec, instance_identity};
 
 /// Container waiting reasons that another image can resolve.
 const IMAGE_FAILURES: [&str; 3] = ["ImagePullBackOff", "ErrImageNeverPull", "CrashLoopBackOff"];

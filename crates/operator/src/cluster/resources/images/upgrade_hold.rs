@@ -8,12 +8,12 @@ use manifests::{ValidatedCluster, my_cnf};
 use tokio::time::Instant;
 use wire::upgrade_check::{Problem, Request};
 
-use super::history::{InstanceImage, Series};
-use crate::cluster::mysqld_states::StartOutcome;
 use crate::cluster::resources::report::ReconciledState;
-use crate::cluster::upgrade_check::{UpgradeCheck, UpgradeCheckResult};
 use crate::context::SharedClusterState;
+use crate::context::upgrade_check::{UpgradeCheck, UpgradeCheckResult};
 use crate::k8s::labels::FORCE_UPGRADE;
+use crate::model::image_history::{InstanceImage, Series};
+use crate::model::start_outcome::StartOutcome;
 
 /// An image that passed its own check and would upgrade the data files.
 pub(crate) struct Upgrade<'a> {

@@ -10,8 +10,8 @@ use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::images::matches_spec;
 use crate::cluster::resources::pass::Pass;
 use crate::cluster::resources::spec_review::SpecReview;
-use crate::cluster::resources::validated_spec::ValidatedSpec;
 use crate::k8s::api_error::is_namespace_terminating;
+use crate::model::validated_spec::ValidatedSpec;
 
 /// The last Pod settings that the API server is known to admit. A new leader starts without them.
 struct AdmittedPod {

@@ -5,12 +5,12 @@ use katazuke_core::storage::terminating_pvc::retain_pv_command;
 use kube::api::{DeleteParams, Preconditions};
 use kube::{Api, ResourceExt};
 
-use crate::cluster::pvc_usage::{own_and_adopted_uids, terminating_pvc_of};
 use crate::cluster::resources::apply::kind;
 use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::pass::Pass;
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::ownership::orphan_cluster_uid;
+use crate::model::pvc_usage::{own_and_adopted_uids, terminating_pvc_of};
 
 /// Deletes a Pod left by the adopted cluster, whose name and PVC the new Pod needs.
 pub(crate) async fn delete_adopted_cluster_pod(

@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::ResourceExt;
 
-use crate::cluster::pod_diagnosis::diagnose_container;
+use crate::model::pod_diagnosis::diagnose_container;
 
 /// A Pod's status keeps the last termination until the Pod is replaced.
 const OOM_WARNING_DURATION: SignedDuration = SignedDuration::from_hours(24);

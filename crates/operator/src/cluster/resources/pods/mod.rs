@@ -19,10 +19,10 @@ use super::apply::repair::{RepairPatch, apply_repair};
 use super::error::ReconcileError;
 use super::owned_objects::OwnedObjects;
 use super::pass::Pass;
-use super::validated_spec::ValidatedSpec;
 use crate::cluster::label_repair;
-use crate::cluster::ordinal::parse_ordinal;
 use crate::k8s::ownership::is_created_by;
+use crate::model::ordinal::parse_ordinal;
+use crate::model::validated_spec::ValidatedSpec;
 use adoption::delete_adopted_cluster_pod;
 
 /// Restores the owner reference and identity labels of each Pod, and deletes Pods left by an

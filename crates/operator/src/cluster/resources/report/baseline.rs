@@ -8,11 +8,11 @@ use manifests::ConflictPolicy;
 use super::{ReconciledState, conditions};
 use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::game_days;
-use crate::cluster::resources::game_days::GameDayMode;
 use crate::cluster::resources::secrets::references;
 use crate::cluster::resources::secrets::references::MissingSecret;
-use crate::cluster::resources::validated_spec::ValidatedSpec;
+use crate::context::GameDayMode;
 use crate::k8s::conflict::ApplyConflict;
+use crate::model::validated_spec::ValidatedSpec;
 use crate::pki::PkiError;
 
 /// One error for each reason.

@@ -15,11 +15,11 @@ use super::secrets::references;
 use super::secrets::references::MissingSecret;
 use super::spec_review::SpecReview;
 use super::tls::server_certificate::server_certificate_warning;
-use super::validated_spec::ValidatedSpec;
 use super::volumes::status::pvc_mismatch;
 use crate::context::{ResourceReport, SharedClusterState};
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::conflict::ApplyConflict;
+use crate::model::validated_spec::ValidatedSpec;
 
 /// Passes the result of a pass to the HA task, and publishes Events for changed conditions.
 #[derive(Default)]

@@ -9,14 +9,15 @@ use manifests::{AppCredentials, FieldManager, ValidatedCluster, app_secret, name
 use serde_json::json;
 use wire::layout;
 
-use super::{check_ownership, create_or_get, fetch_secret, secret_value, user_provided};
-use crate::cluster::pvc_usage::own_and_adopted_uids;
+use super::{check_ownership, create_or_get, fetch_secret, user_provided};
 use crate::cluster::resources::apply::repair::{SecretData, repair_secret};
 use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::owned_objects::OwnedObjects;
 use crate::cluster::resources::pass::Pass;
-use crate::cluster::resources::validated_spec::ValidatedSpec;
 use crate::events::{ClusterEvent, EventReason};
+use crate::model::pvc_usage::own_and_adopted_uids;
+use crate::model::secrets::secret_value;
+use crate::model::validated_spec::ValidatedSpec;
 
 /// MySQL's own limits, in characters (Reference Manual, "Identifier Length
 /// Limits" and "Account User Names").

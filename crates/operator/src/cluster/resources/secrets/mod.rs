@@ -13,7 +13,6 @@ use kube::api::PostParams;
 use kube::{Api, Client, ResourceExt};
 use manifests::{FieldManager, KeyPair, ValidatedCluster};
 use time::OffsetDateTime;
-use wire::layout;
 
 use super::apply::Applier;
 use super::error::ReconcileError;
@@ -22,9 +21,9 @@ use super::pass::Pass;
 use super::tls::ca::{CaSecret, check_ca_expiry};
 use super::tls::server_certificate::plan_server_tls;
 use super::tls::{Issuer, reconcile_certificates};
-use super::validated_spec::ValidatedSpec;
-use crate::cluster::pvc_usage::own_and_adopted_uids;
 use crate::k8s::ownership::orphan_cluster_uid;
+use crate::model::pvc_usage::own_and_adopted_uids;
+use crate::model::validated_spec::ValidatedSpec;
 use crate::pki::CertificateAndKey;
 use application::AppSecret;
 use source::plan_source_files;
@@ -155,20 +154,6 @@ pub(super) fn key_pair(pair: &CertificateAndKey, ca_certificate: &str) -> KeyPai
         key: pair.key.clone(),
         trust_bundle: ca_certificate.to_owned(),
     }
-}
-
-pub(super) fn certificate_and_key(secret: &Secret) -> Option<CertificateAndKey> {
-    Some(CertificateAndKey {
-        certificate: secret_value(secret, layout::TLS_CERT)?,
-        key: secret_value(secret, layout::TLS_KEY)?,
-    })
-}
-
-pub(super) fn secret_value(secret: &Secret, key: &str) -> Option<String> {
-    let bytes = secret.data.as_ref()?.get(key)?;
-    String::from_utf8(bytes.0.clone())
-        .ok()
-        .filter(|text| !text.is_empty())
 }
 
 #[cfg(test)]

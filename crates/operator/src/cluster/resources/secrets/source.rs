@@ -9,10 +9,11 @@ use manifests::{ValidatedCluster, names};
 use wire::layout;
 use wire::source::{SOURCE_CA_FILE, SOURCE_CONFIG_FILE, SeedMethod, SourceConfig, SourceTls};
 
-use super::{fetch_secret, secret_value};
+use super::fetch_secret;
 use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::owned_objects::OwnedObjects;
 use crate::cluster::resources::pass::Pass;
+use crate::model::secrets::secret_value;
 use crate::password::without_line_ending;
 
 /// MySQL truncates a longer replication password.

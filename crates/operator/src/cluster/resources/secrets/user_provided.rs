@@ -12,8 +12,9 @@ use manifests::{FieldManager, labels};
 use serde_json::json;
 use wire::layout;
 
-use super::{application, secret_value};
+use super::application;
 use crate::cluster::resources::error::ReconcileError;
+use crate::model::secrets::secret_value;
 
 /// Whether the Secret was not created for any MySQLCluster.
 pub(crate) fn is_user_provided(secret: &Secret) -> bool {

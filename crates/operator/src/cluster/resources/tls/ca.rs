@@ -4,17 +4,14 @@
 use manifests::{ValidatedCluster, ca_secret, names};
 use time::OffsetDateTime;
 
-use crate::cluster::pvc_usage::own_and_adopted_uids;
 use crate::cluster::resources::apply::repair::{SecretData, repair_secret};
 use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::owned_objects::OwnedObjects;
 use crate::cluster::resources::pass::Pass;
-use crate::cluster::resources::secrets::{
-    certificate_and_key, check_ownership, create_or_get, key_pair,
-};
-use crate::cluster::resources::validated_spec::ValidatedSpec;
-use crate::context::Caches;
-use crate::k8s::cache::ClusterKey;
+use crate::cluster::resources::secrets::{check_ownership, create_or_get, key_pair};
+use crate::model::pvc_usage::own_and_adopted_uids;
+use crate::model::secrets::certificate_and_key;
+use crate::model::validated_spec::ValidatedSpec;
 use crate::pki::{self, CertificateAndKey};
 
 #[derive(Default)]
@@ -76,13 +73,6 @@ impl CaSecret {
             Err(error) => (None, Err(error)),
         }
     }
-}
-
-/// Returns the cluster's CA from the Secret cache.
-pub fn cached_ca(caches: &Caches, key: &ClusterKey, uid: &str) -> Option<CertificateAndKey> {
-    let secret = caches.secrets.get(key, &names::ca_secret(&key.name))?;
-    let secret = check_ownership(&secret, &[uid]).ok()?;
-    certificate_and_key(secret)
 }
 
 /// Fails if the CA certificate has expired or cannot be parsed.

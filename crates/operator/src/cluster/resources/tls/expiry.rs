@@ -1,23 +1,12 @@
 //! Reads certificate expiry times from a cluster's Secrets, skipping unparsable ones.
 
-use std::collections::BTreeMap;
-use std::fmt::Debug;
-
 use manifests::names;
 use wire::layout;
 
 use crate::cluster::resources::owned_objects::OwnedObjects;
-use crate::cluster::resources::secrets::secret_value;
+use crate::context::CertificateExpiries;
+use crate::model::secrets::secret_value;
 use crate::pki;
-
-/// Certificate expiry times as Unix timestamps.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct CertificateExpiries {
-    /// Expiry of the CA certificate.
-    pub ca: Option<i64>,
-    /// Expiry of each instance's certificate, by instance name.
-    pub instances: BTreeMap<String, i64>,
-}
 
 pub(crate) fn read_expiries(objects: &OwnedObjects, cluster: &str) -> CertificateExpiries {
     let expiry = |secret: &str| {

@@ -17,17 +17,19 @@ use serde_json::json;
 use time::OffsetDateTime;
 use wire::layout;
 
-use super::apply::{Applier, ApplyOutcome, FieldDrift, is_applied, report_outcome};
+use super::apply::{Applier, ApplyOutcome, FieldDrift, report_outcome};
 use super::error::ReconcileError;
 use super::game_days;
 use super::owned_objects::OwnedObjects;
 use super::pass::Pass;
 use super::secrets::source::SourceFiles;
-use super::secrets::{certificate_and_key, check_ownership, fetch_secret, key_pair, secret_value};
-use super::validated_spec::ValidatedSpec;
-use crate::cluster::pvc_usage::own_and_adopted_uids;
+use super::secrets::{check_ownership, fetch_secret, key_pair};
 use crate::events::{ClusterEvent, EventReason};
+use crate::k8s::apply::is_applied;
 use crate::k8s::conflict::{last_external_manager, last_manager_sentence};
+use crate::model::pvc_usage::own_and_adopted_uids;
+use crate::model::secrets::{certificate_and_key, secret_value};
+use crate::model::validated_spec::ValidatedSpec;
 use crate::pki::{self, CertificateAndKey, PkiError, RenewalReason};
 use server_certificate::ServerTls;
 

@@ -17,9 +17,9 @@ use super::apply::Applier;
 use super::error::ReconcileError;
 use super::owned_objects::OwnedObjects;
 use super::pass::Pass;
-use super::validated_spec::ValidatedSpec;
 use crate::cluster::pvc_replacement::{has_other_class, is_created_for, mark_created_for};
-use crate::cluster::pvc_usage::{has_retention_annotation, is_cluster_pvc, mounts_pvc};
+use crate::model::pvc_usage::{has_retention_annotation, is_cluster_pvc, mounts_pvc};
+use crate::model::validated_spec::ValidatedSpec;
 
 /// Skips the PVCs of an earlier cluster with the same name unless it is adopted.
 pub(super) async fn reconcile_pvcs(

@@ -52,7 +52,7 @@ async fn set_pvc_role(
     }
     let api: Api<PersistentVolumeClaim> = pass.api();
     let uid = pvc.uid().unwrap_or_default();
-    match role_labels::set_role_labels(&api, (&name, &uid), &[(labels::ROLE, role)]).await {
+    match role_labels::set_role_labels(&api, &name, &uid, &[(labels::ROLE, role)]).await {
         Ok(labelled) => {
             report_role_label_takeover(pass, kind, &name, labelled.previous_managers);
             Ok(())

@@ -13,8 +13,8 @@ use super::{is_used, size};
 use crate::cluster::pvc_replacement::has_other_class;
 use crate::cluster::resources::pass::Pass;
 use crate::cluster::resources::report::ReconciledState;
-use crate::cluster::resources::validated_spec::ValidatedSpec;
 use crate::k8s::ownership::is_owned_by;
+use crate::model::validated_spec::ValidatedSpec;
 
 type PvcsByName = BTreeMap<String, Arc<PersistentVolumeClaim>>;
 

@@ -29,7 +29,7 @@ fn run_pass(
     current: Option<Vec<wire::RollbackArchive>>,
     reported: &mut BTreeSet<RollbackArchiveChange>,
 ) -> (Vec<(EventReason, String)>, Option<RollbackArchiveSummary>) {
-    let observed = katazuke_core::notation::parse_snapshot(SNAPSHOT).unwrap();
+    let observed = scenario::parse_snapshot(SNAPSHOT).unwrap();
     let instances = [InstanceStatus {
         name: "shop-0".to_owned(),
         role: None,

@@ -15,9 +15,10 @@ use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use tokio::time::Instant;
 
-use crate::cluster::pvc_usage::mounts_pvc;
 use crate::cluster::resources::owned_objects::OwnedObjects;
 use crate::k8s::ownership::is_owned_by;
+use crate::model::pod_diagnosis::EventMessages;
+use crate::model::pvc_usage::mounts_pvc;
 use equivalence::is_equivalent_message;
 
 /// Most objects are pending only briefly.
@@ -47,9 +48,6 @@ const FAILED_BINDING: &str = "FailedBinding";
 
 /// The prefix that client-go adds when it aggregates similar Events.
 const AGGREGATED_PREFIX: &str = "(combined from similar events): ";
-
-/// Event messages by the UID of the involved object.
-pub type EventMessages = BTreeMap<String, String>;
 
 /// Polls the Events of pending Pods and PVCs.
 #[derive(Debug, Default)]

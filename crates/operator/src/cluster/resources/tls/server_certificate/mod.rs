@@ -18,7 +18,8 @@ use wire::layout;
 use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::owned_objects::OwnedObjects;
 use crate::cluster::resources::pass::Pass;
-use crate::cluster::resources::secrets::{certificate_and_key, fetch_secret, secret_value};
+use crate::cluster::resources::secrets::fetch_secret;
+use crate::model::secrets::{certificate_and_key, secret_value};
 use crate::pki::{CertificateAndKey, supplied};
 
 /// Exceeds the kubelet's default sync period, with its jitter, plus the agent's reload interval.
@@ -93,9 +94,8 @@ impl ServerTls {
             .collect();
         let primary = names::primary_host(namespace, name);
         let required = format!("*.{name}.{namespace}.svc and {primary}");
-        let hosts = (hosts.as_slice(), required.as_str());
-        supplied::verify(pair, &self.roots, hosts, now)?;
-        supplied::verify(pair, &self.roots, hosts, now + EXPIRY_MARGIN)
+        supplied::verify(pair, &self.roots, &hosts, &required, now)?;
+        supplied::verify(pair, &self.roots, &hosts, &required, now + EXPIRY_MARGIN)
     }
 
     /// Takes the next step toward `target`.

@@ -12,7 +12,7 @@ use kube::Client;
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
-use crate::context::Context;
+use super::Context;
 use crate::metrics::{ErrorStep, OUTDATED_CRD_REASON};
 
 /// The OpenAPI schema of the API group, readable by any authenticated user.
@@ -78,7 +78,7 @@ impl CrdSchemaCheck {
 }
 
 /// Waits until the CRD has every field of the HA record. Returns false if `stop` is cancelled.
-pub async fn wait_for_current_crd(context: &Context, stop: &CancellationToken) -> bool {
+pub(crate) async fn wait_for_current_crd(context: &Context, stop: &CancellationToken) -> bool {
     let mut attempts = 0;
     loop {
         attempts += 1;

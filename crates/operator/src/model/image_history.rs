@@ -8,7 +8,7 @@ use katazuke_core::record::Ordinal;
 use manifests::{ValidatedCluster, image_check};
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::mysqld_states::StartOutcome;
+use super::start_outcome::StartOutcome;
 
 /// A MySQL release series, such as 8.4.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

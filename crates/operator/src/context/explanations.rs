@@ -1,20 +1,8 @@
-//! `katazuke explain`: the observed state, judgement and plan of a cluster's last pass. The output
-//! is a scenario file, so a bug report can be replayed as a test. `-o json` prints the part
-//! that the kubectl plugin shows.
-//!
-//! It can include MySQL error messages that quote user data. It is therefore served on the Pod's
-//! loopback interface, which requires exec permission.
+//! The last pass of each cluster, rendered as text or JSON for `katazuke explain`.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
-use std::process::ExitCode;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use axum::Router;
-use axum::extract::{Path, State};
-use axum::http::{StatusCode, header};
-use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use k8s_openapi::jiff::Timestamp;
 use katazuke_core::conditions::Condition;
 use katazuke_core::observed::{
@@ -22,14 +10,17 @@ use katazuke_core::observed::{
 };
 use katazuke_core::storage::disk_space::DiskSpace;
 use katazuke_core::{Instance, Judgement, Member, Observed, Plan, Seen, Situation, notation};
-use leader::process::{self, ProcessError};
 use wire::explanation::{self, Explanation};
 
-use crate::context::Context;
 use crate::k8s::cache::ClusterKey;
 
-/// The default address for both server and client.
-pub const DEFAULT_ADDRESS: &str = logs::DEFAULT_LOCAL_ADDRESS;
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+pub enum OutputFormat {
+    /// The whole observation, as a scenario file.
+    Text,
+    /// The situation, next actions, HA record and instance states.
+    Json,
+}
 
 /// The last pass of each cluster.
 #[derive(Debug, Default)]
@@ -110,8 +101,8 @@ impl PassExplanation {
                 .map(str::to_owned)
                 .collect(),
             record: Some(explanation::Record {
-                version: record.version,
-                epoch: record.epoch,
+                version: record.version.0,
+                epoch: record.epoch.0,
                 k: record.k,
                 primary: record.primary.as_ref().map(member),
                 ackers: record.ackers.iter().map(member).collect(),
@@ -218,7 +209,7 @@ impl States {
             self.value("self-fenced", version);
         }
         self.flag_if(agent.terminating, "terminating");
-        self.message("job", agent.job.as_deref());
+        self.message("job", agent.job.as_ref().map(|job| &*job.description));
         self.flag_if(agent.disk_space == DiskSpace::Full, "full");
         self.flag_if(agent.disk_space == DiskSpace::Low, "scarce");
     }
@@ -239,8 +230,17 @@ impl States {
             }
             self.flag_if(replication.semi_sync_enabled, "acks");
             self.flag_if(!replication.applier, "applier-off");
-            self.message("receiver-error", replication.receiver_error.as_deref());
-            self.message("applier-error", replication.applier_error.as_deref());
+            self.message(
+                "receiver-error",
+                replication
+                    .receiver_error
+                    .as_ref()
+                    .map(|error| &*error.text),
+            );
+            self.message(
+                "applier-error",
+                replication.applier_error.as_ref().map(|error| &*error.text),
+            );
         }
         if let Some(link) = &server.source {
             let state = match link.state {
@@ -295,95 +295,6 @@ impl States {
     }
 }
 
-/// Binds `address` and returns the future that serves the explain and log level endpoints.
-pub async fn serve(
-    address: SocketAddr,
-    context: Arc<Context>,
-    level: logs::LogLevelHandle,
-) -> Result<impl Future<Output = ()>, ProcessError> {
-    let router = Router::new()
-        .route(
-            "/clusters/{namespace}/{name}",
-            get(async |context, path| explain(context, path, OutputFormat::Text)),
-        )
-        .route(
-            "/clusters/{namespace}/{name}/json",
-            get(async |context, path| explain(context, path, OutputFormat::Json)),
-        )
-        .with_state(context)
-        .merge(logs::router(level));
-    process::serve(address, router, "explanations").await
-}
-
-fn explain(
-    State(context): State<Arc<Context>>,
-    Path((namespace, name)): Path<(String, String)>,
-    format: OutputFormat,
-) -> Response {
-    let key = ClusterKey { namespace, name };
-    if let Err(error) = context.term.check() {
-        let text = format!("this operator Pod is not the leader: {error}\n");
-        return (StatusCode::CONFLICT, text).into_response();
-    }
-    let Some(body) = context.explanations.render_as(&key, format) else {
-        let text =
-            format!("MySQLCluster {key} does not exist or this leader has not reconciled it yet\n");
-        return (StatusCode::NOT_FOUND, text).into_response();
-    };
-    match format {
-        OutputFormat::Text => body.into_response(),
-        OutputFormat::Json => ([(header::CONTENT_TYPE, "application/json")], body).into_response(),
-    }
-}
-
-#[derive(Debug, Clone, Copy, clap::ValueEnum)]
-pub enum OutputFormat {
-    /// The whole observation, as a scenario file.
-    Text,
-    /// The situation, next actions, HA record and instance states.
-    Json,
-}
-
-/// Arguments of `katazuke explain`.
-#[derive(Debug, Clone, clap::Args)]
-pub struct ExplainArgs {
-    /// Namespace of the MySQLCluster.
-    namespace: String,
-    /// Name of the MySQLCluster.
-    name: String,
-    /// Address of the operator's explain endpoint in this Pod.
-    #[arg(long, default_value = DEFAULT_ADDRESS)]
-    address: SocketAddr,
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t = OutputFormat::Text)]
-    output: OutputFormat,
-}
-
-/// Queries the operator in the same Pod and prints the response.
-pub fn print_explanation(args: &ExplainArgs) -> ExitCode {
-    logs::print_response(async {
-        let response = fetch_explanation(args).await;
-        response.map_err(|error| format!("request to {} failed: {error}", args.address))
-    })
-}
-
-async fn fetch_explanation(
-    args: &ExplainArgs,
-) -> Result<http::Response<String>, dial::http1::RequestError> {
-    let ExplainArgs {
-        namespace,
-        name,
-        address,
-        output,
-    } = args;
-    let stream = tokio::net::TcpStream::connect(address).await?;
-    let path = match output {
-        OutputFormat::Text => format!("/clusters/{namespace}/{name}"),
-        OutputFormat::Json => format!("/clusters/{namespace}/{name}/json"),
-    };
-    dial::http1::get(stream, &address.to_string(), &path).await
-}
-
 #[cfg(test)]
 mod tests {
     use katazuke_core::{judge, plan};
@@ -405,7 +316,7 @@ mod tests {
         let scenario = "record: v=7 e=2 primary=0/a k=1 ackers=1/b watermark=a:1-5\n\
             shop-0: silent=6500ms trouble=\"Back-off pulling image\"\n\
             shop-1: running=b executed=a:1-10 reads from=a receiver=no acks lag=3 role=replica";
-        let observed = notation::parse_snapshot(scenario).unwrap();
+        let observed = scenario::parse_snapshot(scenario).unwrap();
         let pass = PassExplanation {
             at: Timestamp::UNIX_EPOCH,
             judgement: judge(&observed),
@@ -449,7 +360,7 @@ mod tests {
         let scenario = "record: v=7 e=2 primary=0/a k=1 ackers=1/b watermark=a:1-5\n\
                      shop-0: running=a executed=a:1-10 last-binlog=a:8-10 writes k=1 end=2:500 role=primary\n\
                      shop-1: silent=6s trouble=\"Back-off pulling image\"";
-        let observed = notation::parse_snapshot(scenario).unwrap();
+        let observed = scenario::parse_snapshot(scenario).unwrap();
         let judgement = judge(&observed);
         let resource_report = ResourceReport {
             conditions: vec![condition(Some(true)), condition(Some(false))],
@@ -471,7 +382,7 @@ mod tests {
         explanations.store(&key, explanation);
         let text = explanations.render(&key).unwrap();
         let (snapshot, below) = text.split_once("---\n").unwrap();
-        assert_eq!(notation::parse_snapshot(snapshot).unwrap(), observed);
+        assert_eq!(scenario::parse_snapshot(snapshot).unwrap(), observed);
         assert!(below.starts_with(&format!("{}: ", judgement.situation)));
         let condition_lines: Vec<&str> = below
             .lines()

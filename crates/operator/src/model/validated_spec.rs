@@ -8,22 +8,22 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use katazuke_core::record::Ordinal;
 use manifests::{InstanceGeneration, ValidatedCluster};
 
-use super::images::history::ImageHistory;
-use crate::cluster::pvc_usage::mounts_pvc;
-use crate::cluster::record::read_ha_record;
+use super::image_history::ImageHistory;
+use super::pvc_usage::mounts_pvc;
+use super::record::read_ha_record;
 
 /// A validated spec with the accepted image and settings.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ValidatedSpec {
-    pub(super) cluster: ValidatedCluster,
+    pub(crate) cluster: ValidatedCluster,
     agent_image: String,
-    pub(super) images: ImageHistory,
+    pub(crate) images: ImageHistory,
     /// While the rolling restart is suspended, the only instances that may be restarted.
-    pub(super) restartable: Option<BTreeSet<Ordinal>>,
+    pub(crate) restartable: Option<BTreeSet<Ordinal>>,
 }
 
 impl ValidatedSpec {
-    pub(super) fn new(cluster: ValidatedCluster, agent_image: String) -> Self {
+    pub(crate) fn new(cluster: ValidatedCluster, agent_image: String) -> Self {
         Self {
             cluster,
             agent_image,
@@ -34,7 +34,7 @@ impl ValidatedSpec {
 
     /// Takes everything except the image and settings from `desired`. A previous image also keeps
     /// its pull Secrets.
-    pub(super) fn with_other_fields_of(mut self, desired: &ValidatedCluster) -> Self {
+    pub(crate) fn with_other_fields_of(mut self, desired: &ValidatedCluster) -> Self {
         let previous = std::mem::replace(&mut self.cluster, desired.clone());
         if previous.image != desired.image {
             let mut secrets = previous.pod_template.image_pull_secrets;
@@ -78,7 +78,7 @@ impl ValidatedSpec {
     }
 
     /// Whether a Pod with this hash was created from exactly this spec.
-    pub(super) fn has_spec_hash(
+    pub(crate) fn has_spec_hash(
         &self,
         resource: &MySQLCluster,
         ordinal: Ordinal,
@@ -90,7 +90,7 @@ impl ValidatedSpec {
     }
 }
 
-pub(super) fn instance_identity(ordinal: Ordinal, generation: u32) -> InstanceGeneration {
+pub(crate) fn instance_identity(ordinal: Ordinal, generation: u32) -> InstanceGeneration {
     InstanceGeneration {
         ordinal: ordinal.0,
         generation,

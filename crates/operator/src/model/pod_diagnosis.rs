@@ -1,9 +1,12 @@
 //! Explains why a Pod is not running, using kubelet, scheduler and provisioner messages.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::api::core::v1::{ContainerState, ContainerStatus, PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
 
-use crate::cluster::resources::EventMessages;
+/// Event messages by the UID of the involved object.
+pub(crate) type EventMessages = BTreeMap<String, String>;
 
 /// Container waiting reasons that are part of a normal start.
 const TRANSIENT_WAITING_REASONS: [&str; 2] = ["ContainerCreating", "PodInitializing"];

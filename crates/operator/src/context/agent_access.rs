@@ -1,4 +1,4 @@
-//! Resolves agent addresses from cached Pods.
+//! Finds what a connection to an agent needs in the caches: its address and the cluster's CA.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -9,10 +9,11 @@ use kube::ResourceExt;
 
 use super::Caches;
 use crate::agents::AgentAddress;
-use crate::cluster::ordinal::parse_ordinal;
 use crate::k8s::cache::ClusterKey;
-use crate::k8s::ownership::is_created_by;
-use crate::pki::InstanceName;
+use crate::k8s::ownership::{is_created_by, orphan_cluster_uid};
+use crate::model::ordinal::parse_ordinal;
+use crate::model::secrets::certificate_and_key;
+use crate::pki::{CertificateAndKey, InstanceName};
 
 /// Returns the agent address of each Pod that belongs to the cluster and has an IP.
 pub(crate) fn agent_addresses(
@@ -49,4 +50,20 @@ pub(crate) fn agent_address(
         socket: SocketAddr::new(ip, wire::layout::AGENT_PORT),
         server_name: names.server_name(),
     })
+}
+
+/// Returns the cluster's CA. The key of a Secret that the cluster did not create is known to a
+/// third party, so such a Secret is ignored.
+pub(crate) fn cached_ca(caches: &Caches, key: &ClusterKey, uid: &str) -> Option<CertificateAndKey> {
+    let secret = caches
+        .secrets
+        .get(key, &manifests::names::ca_secret(&key.name))?;
+    let controller = secret
+        .owner_references()
+        .iter()
+        .find(|owner| owner.controller == Some(true));
+    let creator_uid = controller
+        .map(|owner| owner.uid.as_str())
+        .or_else(|| orphan_cluster_uid(&*secret))?;
+    certificate_and_key(&secret).filter(|_| creator_uid == uid)
 }

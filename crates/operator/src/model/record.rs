@@ -12,6 +12,7 @@ use katazuke_core::record::{
     Bootstrap, DurabilityLevel, FormerPrimary, Member, Ordinal, PendingPvcDeletion, Record,
     Transition, TransitionPhase, TransitionType, VolumeGeneration,
 };
+use katazuke_core::{Epoch, Version};
 
 /// An invalid field in `status.ha`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -58,8 +59,8 @@ pub(crate) fn from_status(stored: Option<&HaRecord>) -> Result<Record, RecordPar
         not_strict,
     } = stored;
     Ok(Record {
-        version: *version,
-        epoch: *epoch,
+        version: Version(*version),
+        epoch: Epoch(*epoch),
         primary: primary.as_ref().map(primary_from_api).transpose()?,
         k: *k,
         acknowledge: durability_from_api(*acknowledge),
@@ -95,9 +96,9 @@ pub(crate) fn from_status(stored: Option<&HaRecord>) -> Result<Record, RecordPar
         given_up: given_up.iter().map(pending_deletion_from_api).collect(),
         handled_requests: handled_requests.clone(),
         handled_consents: handled_consents.clone(),
-        adopted: *adopted,
+        adopted: adopted.map(Version),
         standby: *standby,
-        not_strict: *not_strict,
+        not_strict: not_strict.map(Epoch),
     })
 }
 
@@ -124,8 +125,8 @@ pub(crate) fn to_status(record: &Record) -> HaRecord {
         not_strict,
     } = record;
     HaRecord {
-        version: *version,
-        epoch: *epoch,
+        version: version.0,
+        epoch: epoch.0,
         primary: primary.as_ref().map(
             |Member {
                  ordinal,
@@ -154,9 +155,9 @@ pub(crate) fn to_status(record: &Record) -> HaRecord {
         given_up: given_up.iter().map(pending_deletion_to_api).collect(),
         handled_requests: handled_requests.clone(),
         handled_consents: handled_consents.clone(),
-        adopted: *adopted,
+        adopted: adopted.map(|version| version.0),
         standby: *standby,
-        not_strict: *not_strict,
+        not_strict: not_strict.map(|epoch| epoch.0),
     }
 }
 
@@ -296,7 +297,7 @@ fn transition_from_api(stored: &TransitionRecord) -> Transition {
             TransitionStep::Promoting => TransitionPhase::Promoting,
             TransitionStep::Removing => TransitionPhase::Removing,
         },
-        since: *since,
+        since: Version(*since),
         from: from.map(Ordinal),
         to: to.map(Ordinal),
         out: out.iter().copied().map(Ordinal).collect(),
@@ -326,7 +327,7 @@ fn transition_to_api(transition: &Transition) -> TransitionRecord {
             TransitionPhase::Promoting => TransitionStep::Promoting,
             TransitionPhase::Removing => TransitionStep::Removing,
         },
-        since: *since,
+        since: since.0,
         from: from.map(|ordinal| ordinal.0),
         to: to.map(|ordinal| ordinal.0),
         out: out.iter().map(|ordinal| ordinal.0).collect(),
@@ -346,7 +347,7 @@ fn former_primary_from_api(
     } = stored;
     Ok(FormerPrimary {
         uuid: parse_uuid("deposed.uuid", text)?,
-        epoch: *epoch,
+        epoch: Epoch(*epoch),
         kept: parse_gtid_set("deposed.kept", kept)?,
         strict: *strict,
         unasked: *unasked,
@@ -365,12 +366,21 @@ fn former_primary_to_api(former_primary: &FormerPrimary) -> FormerPrimaryRecord 
     } = former_primary;
     FormerPrimaryRecord {
         uuid: uuid.to_string(),
-        epoch: *epoch,
+        epoch: epoch.0,
         kept: kept.to_string(),
         strict: *strict,
         unasked: *unasked,
         why: why.clone(),
     }
+}
+
+/// Whether the cluster has ever had a primary.
+pub(crate) fn is_bootstrapped(cluster: &MySQLCluster) -> bool {
+    let ha = cluster
+        .status
+        .as_ref()
+        .and_then(|status| status.ha.as_ref());
+    ha.is_some_and(|ha| ha.primary.is_some())
 }
 
 #[cfg(test)]
@@ -390,8 +400,8 @@ mod tests {
 
     fn populated_record() -> Record {
         Record {
-            version: 7,
-            epoch: 3,
+            version: Version(7),
+            epoch: Epoch(3),
             primary: Some(member(1, B)),
             k: 1,
             acknowledge: DurabilityLevel::Received,
@@ -402,14 +412,14 @@ mod tests {
                 id: "failover-3".into(),
                 kind: TransitionType::Failover,
                 step: TransitionPhase::Promoting,
-                since: 6,
+                since: Version(6),
                 from: Some(Ordinal(0)),
                 to: Some(Ordinal(1)),
                 out: vec![Ordinal(0)],
             }),
             deposed: vec![FormerPrimary {
                 uuid: A.parse().unwrap(),
-                epoch: 2,
+                epoch: Epoch(2),
                 kept: format!("{A}:1-8").parse().unwrap(),
                 strict: true,
                 unasked: true,
@@ -430,9 +440,9 @@ mod tests {
             }],
             handled_requests: vec!["r-1".into(), "r-2".into()],
             handled_consents: vec!["rebuild instance=shop-1 volume=u".into()],
-            adopted: Some(7),
+            adopted: Some(Version(7)),
             standby: true,
-            not_strict: Some(3),
+            not_strict: Some(Epoch(3)),
         }
     }
 

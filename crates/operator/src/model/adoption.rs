@@ -47,7 +47,7 @@ pub(crate) fn is_adoption_requested(cluster: &MySQLCluster) -> bool {
 }
 
 /// The UIDs of the earlier clusters whose ownerless objects this cluster takes over.
-pub(super) fn adopted_uids(cluster: &MySQLCluster) -> impl Iterator<Item = &str> {
+pub(crate) fn adopted_uids(cluster: &MySQLCluster) -> impl Iterator<Item = &str> {
     annotated_uid(cluster)
         .into_iter()
         .chain(specified_uid(cluster))
@@ -68,7 +68,7 @@ fn pvc_identity(cluster: &MySQLCluster, pvc: &PersistentVolumeClaim) -> Option<(
 }
 
 /// Whether an earlier cluster created the PVC and this cluster adopts it.
-pub(super) fn is_adopted_pvc(cluster: &MySQLCluster, pvc: &PersistentVolumeClaim) -> bool {
+pub(crate) fn is_adopted_pvc(cluster: &MySQLCluster, pvc: &PersistentVolumeClaim) -> bool {
     let Some(uid) = creator_uid(pvc) else {
         return false;
     };
@@ -98,7 +98,7 @@ pub(crate) fn has_foreign_data(cluster: &MySQLCluster, pvc: &PersistentVolumeCla
 }
 
 /// Summarizes the PVCs that have the cluster's name.
-pub(super) fn adoption_facts(
+pub(crate) fn adoption_facts(
     cluster: &MySQLCluster,
     pvcs: &[&PersistentVolumeClaim],
 ) -> AdoptionFacts {

@@ -1,0 +1,11 @@
+//! Interprets a cluster's Kubernetes objects for all controllers, without I/O.
+
+pub(crate) mod adoption;
+pub(crate) mod image_history;
+pub(crate) mod ordinal;
+pub(crate) mod pod_diagnosis;
+pub(crate) mod pvc_usage;
+pub mod record;
+pub(crate) mod secrets;
+pub(crate) mod start_outcome;
+pub(crate) mod validated_spec;
