@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use katazuke_core::{conditions, judge, notation, plan};
-use operator::explain::{OutputFormat, PassExplanation, PassExplanations};
+use operator::context::explanations::{OutputFormat, PassExplanation, PassExplanations};
 use operator::k8s::cache::ClusterKey;
 use wire::explanation::Explanation;
 
