@@ -2,12 +2,13 @@
 
 use kube::runtime::events::EventType;
 
-/// The `reason` of a Kubernetes event.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
+/// The `reason` of a Kubernetes event. The variant names are published, so they must not change.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr, strum::VariantArray,
+)]
 pub enum EventReason {
     /// The first primary was recorded.
     ClusterBootstrapped,
-    /// The cluster became healthy.
     ClusterHealthy,
     /// The primary is available, but the cluster is not fully healthy.
     ClusterDegraded,
@@ -32,9 +33,7 @@ pub enum EventReason {
     ResumeStarted,
     /// A switchover was recorded (so-2).
     SwitchoverStarted,
-    /// A switchover completed (so-5).
     SwitchoverCompleted,
-    /// A switchover request was rejected.
     SwitchoverRefused,
     /// A failover or switchover was aborted.
     TransitionAborted,
@@ -68,9 +67,7 @@ pub enum EventReason {
     VolumeDeleted,
     /// An instance's PVC is terminating. Its data will be lost when the Pod is deleted.
     VolumeBeingDeleted,
-    /// Cloning started.
     InstanceCloning,
-    /// Cloning completed.
     InstanceCloned,
     /// An agent's background job failed.
     JobFailed,
@@ -116,7 +113,6 @@ pub enum EventReason {
     DiskFull,
     /// Commits continue without enough semi-sync replicas, as the spec allows.
     Unprotected,
-    /// The durability level changed.
     DurabilityChanged,
     /// The promotion of a standby was recorded.
     StandbyPromoted,
@@ -146,7 +142,6 @@ pub enum EventReason {
     ReferenceMissing,
     /// Reconciling the owned objects failed.
     ReconcileFailed,
-    /// A certificate was renewed.
     CertificateRenewed,
     /// A missing owned object was recreated.
     ObjectCreated,
@@ -168,7 +163,6 @@ pub enum EventReason {
     BackupPostponed,
     /// A backup is in the store.
     BackupSucceeded,
-    /// Binlog archiving works again.
     ArchivingResumed,
     /// The first restore Job was created.
     RestoreStarted,
@@ -176,7 +170,6 @@ pub enum EventReason {
     RestoreSucceeded,
     /// The operator created a MySQLBackup because the archive is interrupted.
     BackupNeeded,
-    /// A backup Job failed.
     BackupFailed,
     /// A backup is in the store, but its test restore failed.
     BackupVerificationFailed,
@@ -300,102 +293,6 @@ impl EventReason {
 
     /// The `reason` field of the Event.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::ClusterBootstrapped => "ClusterBootstrapped",
-            Self::ClusterHealthy => "ClusterHealthy",
-            Self::ClusterDegraded => "ClusterDegraded",
-            Self::PrimarySuspected => "PrimarySuspected",
-            Self::FailoverStarted => "FailoverStarted",
-            Self::AckersFenced => "AckersFenced",
-            Self::PrimaryElected => "PrimaryElected",
-            Self::PrimaryPromoted => "PrimaryPromoted",
-            Self::PrimaryOpened => "PrimaryOpened",
-            Self::WritersLed => "WritersLed",
-            Self::PrimaryFenced => "PrimaryFenced",
-            Self::FailoverCompleted => "FailoverCompleted",
-            Self::ResumeStarted => "ResumeStarted",
-            Self::SwitchoverStarted => "SwitchoverStarted",
-            Self::SwitchoverCompleted => "SwitchoverCompleted",
-            Self::SwitchoverRefused => "SwitchoverRefused",
-            Self::TransitionAborted => "TransitionAborted",
-            Self::InstanceRejoined => "InstanceRejoined",
-            Self::AckerRemoved => "AckerRemoved",
-            Self::InstanceCreated => "InstanceCreated",
-            Self::InstanceDeleted => "InstanceDeleted",
-            Self::InstanceLeaves => "InstanceLeaves",
-            Self::InstanceFenced => "InstanceFenced",
-            Self::InstanceUnfenced => "InstanceUnfenced",
-            Self::FenceRefused => "FenceRefused",
-            Self::AnnotationUnknown => "AnnotationUnknown",
-            Self::VolumeKept => "VolumeKept",
-            Self::VolumeStillProtected => "VolumeStillProtected",
-            Self::VolumeUsedAgain => "VolumeUsedAgain",
-            Self::VolumeGivenUp => "VolumeGivenUp",
-            Self::VolumeDeleted => "VolumeDeleted",
-            Self::VolumeBeingDeleted => "VolumeBeingDeleted",
-            Self::InstanceCloning => "InstanceCloning",
-            Self::InstanceCloned => "InstanceCloned",
-            Self::JobFailed => "JobFailed",
-            Self::TailArchived => "TailArchived",
-            Self::TailTrimmed => "TailTrimmed",
-            Self::TailKept => "TailKept",
-            Self::TailDropped => "TailDropped",
-            Self::ErrantUnproven => "ErrantUnproven",
-            Self::ErrantReconciled => "ErrantReconciled",
-            Self::Blocked => "Blocked",
-            Self::Diverged => "Diverged",
-            Self::AckedDataMissing => "AckedDataMissing",
-            Self::AckedDataUncertain => "AckedDataUncertain",
-            Self::ConsentHandled => "ConsentHandled",
-            Self::ConsentRefused => "ConsentRefused",
-            Self::ApplierBroken => "ApplierBroken",
-            Self::StatusBehind => "StatusBehind",
-            Self::RecordUnreadable => "RecordUnreadable",
-            Self::ObjectUnreadable => "ObjectUnreadable",
-            Self::ShardInactive => "ShardInactive",
-            Self::AdoptionRefused => "AdoptionRefused",
-            Self::WritesWaiting => "WritesWaiting",
-            Self::DiskFull => "DiskFull",
-            Self::Unprotected => "Unprotected",
-            Self::DurabilityChanged => "DurabilityChanged",
-            Self::StandbyPromoted => "StandbyPromoted",
-            Self::SourceDiffers => "SourceDiffers",
-            Self::ReadsLetThrough => "ReadsLetThrough",
-            Self::OrderRefused => "OrderRefused",
-            Self::ActionFailed => "ActionFailed",
-            Self::FieldConflict => "FieldConflict",
-            Self::FieldTaken => "FieldTaken",
-            Self::FieldPutBack => "FieldPutBack",
-            Self::ReconcileUnstable => "ReconcileUnstable",
-            Self::SettingPutBack => "SettingPutBack",
-            Self::SpecRefused => "SpecRefused",
-            Self::SettingsNotTried => "SettingsNotTried",
-            Self::ReferenceMissing => "ReferenceMissing",
-            Self::ReconcileFailed => "ReconcileFailed",
-            Self::CertificateRenewed => "CertificateRenewed",
-            Self::ObjectCreated => "ObjectCreated",
-            Self::ObjectDeleted => "ObjectDeleted",
-            Self::InstanceTrouble => "InstanceTrouble",
-            Self::PrimaryResumedAlone => "PrimaryResumedAlone",
-            Self::ClusterWarning => "ClusterWarning",
-            Self::InstanceRepaired => "InstanceRepaired",
-            Self::BackupScheduled => "BackupScheduled",
-            Self::BackupStarted => "BackupStarted",
-            Self::BackupPostponed => "BackupPostponed",
-            Self::BackupSucceeded => "BackupSucceeded",
-            Self::ArchivingResumed => "ArchivingResumed",
-            Self::RestoreStarted => "RestoreStarted",
-            Self::RestoreSucceeded => "RestoreSucceeded",
-            Self::BackupNeeded => "BackupNeeded",
-            Self::BackupFailed => "BackupFailed",
-            Self::BackupVerificationFailed => "BackupVerificationFailed",
-            Self::BackupMissed => "BackupMissed",
-            Self::ArchivingFailed => "ArchivingFailed",
-            Self::RestoreFailed => "RestoreFailed",
-            Self::RestoreWarning => "RestoreWarning",
-            Self::PasswordRotated => "PasswordRotated",
-            Self::NotReady => "NotReady",
-            Self::DropSkipped => "DropSkipped",
-        }
+        self.into()
     }
 }

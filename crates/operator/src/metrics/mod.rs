@@ -36,77 +36,44 @@ type SecondsGauge = Gauge<f64, AtomicU64>;
 /// The `reason` label of the error counter while the installed CRD is outdated.
 pub(crate) const OUTDATED_CRD_REASON: &str = "DefinitionOlder";
 
-/// All operator metrics and their registry.
+/// All operator metrics. The help texts with which they are registered describe them.
 pub struct Metrics {
     registry: Registry,
-    /// The current situation and the totals for past ones.
     pub situations: SituationMetrics,
-    /// 1 for a condition's current status, 0 for the other two.
     pub condition: PerClusterFamily<ConditionLabels, Gauge>,
-    /// 1 for an instance's verified role.
     pub role: PerClusterFamily<RoleLabels, Gauge>,
-    /// Transactions that an instance has and the primary lacks.
     pub errant_transactions: PerClusterFamily<InstanceLabels, Gauge>,
-    /// Increases with every change of primary.
     pub epoch: Family<ClusterLabels, Gauge>,
-    /// Verified instances that serve traffic.
     pub instances_ready: Family<ClusterLabels, Gauge>,
-    /// Semi-sync replicas in the HA record.
     pub ackers: Family<ClusterLabels, Gauge>,
-    /// Required acknowledgements per commit.
     pub acknowledgements: Family<ClusterLabels, Gauge>,
-    /// Enforced MySQL variables that were changed at run time.
     pub settings_drifted: Family<ClusterLabels, Gauge>,
-    /// Instances awaiting removal by a scale-down.
     pub surplus_instances: Family<ClusterLabels, Gauge>,
-    /// PVCs that no instance uses.
     pub unused_pvcs: Family<ClusterLabels, Gauge>,
-    /// HA record updates that reduced the number of semi-sync replicas under the same primary (R5).
     pub ackers_removed: Family<ClusterLabels, Counter>,
     pub failovers: Family<ClusterLabels, Counter>,
     pub switchovers: Family<ClusterLabels, Counter>,
-    /// Write downtime per failover or switchover.
     pub write_gap: Family<ClusterLabels, Histogram>,
-    /// The most recent write downtime.
     pub write_gap_last: Family<ClusterLabels, SecondsGauge>,
-    /// How long each step of a transition took.
     pub step_duration: PerClusterFamily<StepLabels, Histogram>,
-    /// The CA's expiry as Unix time.
     pub ca_expiry: Family<ClusterLabels, Gauge>,
-    /// Each instance certificate's expiry as Unix time.
     pub certificate_expiry: PerClusterFamily<InstanceLabels, Gauge>,
-    /// Backups, archiving and restores.
     pub(crate) backup: BackupMetrics,
-    /// Field ownership conflicts by resolution.
     pub field_conflicts: Family<ConflictLabels, Counter>,
-    /// How often each object was written.
     pub writes: WriteRateLimiter,
-    /// Writes to the API server.
     pub api_writes: Family<WriteLabels, Counter>,
-    /// How long a pass took.
     pub pass_duration: Histogram,
-    /// How long a reconciliation of owned objects took.
     pub reconcile_duration: Histogram,
     pub command_duration: Family<CommandLabels, Histogram>,
-    /// Agent commands by outcome.
     pub commands: Family<CommandOutcomeLabels, Counter>,
-    /// Rejected commands and annotations.
     pub refusals: PerClusterFamily<RefusalLabels, Counter>,
-    /// Errors by step and reason.
     pub errors: Family<ErrorLabels, Counter>,
-    /// Cluster tasks restarted after a panic.
     pub panics: Counter,
-    /// 1 while this operator Pod is the leader.
     pub leading: Gauge,
-    /// 1 while a game day injects a fault into this process.
     pub fault_injected: Gauge,
-    /// Agents whose stream is connected.
     pub agents_connected: Gauge,
-    /// API requests that wait for the budget.
     pub api_requests_waiting: Gauge,
-    /// Whether this process leads a named shard.
     pub shard_leading: Gauge,
-    /// Shards that have clusters but no leader.
     pub inactive_shards: Gauge,
 }
 

@@ -52,7 +52,6 @@ pub(super) struct ActionContext<'a> {
     pub observed: &'a Observed,
     pub judgement: &'a Judgement,
     pub agents: &'a AgentPool,
-    /// The last valid spec.
     pub valid_spec: Option<&'a ValidatedSpec>,
 }
 

@@ -5,20 +5,18 @@
 
 pub(super) mod writer;
 
-use std::collections::BTreeMap;
-
 use api::{InstanceStatus, MySQLCluster, MySQLClusterStatus, PrimaryChangeStatus, RetainedVolume};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition as KubeCondition, Time};
 use k8s_openapi::jiff::Timestamp;
 use katazuke_core::conditions::{self, Condition, InstanceReport};
 use katazuke_core::observed::{ClientAccess, Role, Seen, UnusedPvc};
-use katazuke_core::record::Ordinal;
-use katazuke_core::{Judgement, Observed, Plan, pending_scale_down_reason, retention_seconds};
+use katazuke_core::{Observed, Plan, pending_scale_down_reason, retention_seconds};
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
 use manifests::FieldManager;
 use serde_json::json;
 
+use super::decision::PassDecision;
 use super::error::PassError;
 use super::events::rollback_archives;
 use super::notices::PublishedNotices;
@@ -33,11 +31,7 @@ pub(super) const RECORD_UNREADABLE: &str = "RecordUnreadable";
 
 /// The inputs from which the status is built.
 pub(super) struct StatusInputs<'a> {
-    pub observed: &'a Observed,
-    pub judgement: &'a Judgement,
-    pub plan: &'a Plan,
-    /// The rollback archives of reachable instances with a readable volume.
-    pub archives: &'a BTreeMap<Ordinal, Vec<wire::RollbackArchive>>,
+    pub decision: &'a PassDecision,
     /// The results of the resources task.
     pub resources: &'a ResourceReport,
     /// The results of the backup task.
@@ -59,17 +53,15 @@ pub(super) fn build_status(
     now: &Time,
 ) -> MySQLClusterStatus {
     let StatusInputs {
-        observed,
-        judgement,
-        archives: _,
         resources,
         backup,
         notices,
         switchover,
         failover,
-        plan: _,
-        failure_message: _,
+        ..
     } = inputs;
+    let observed = &inputs.decision.observed;
+    let judgement = &inputs.decision.judgement;
     let instances = conditions::instance_reports(observed);
     let serving = instances
         .iter()
@@ -241,27 +233,26 @@ fn clear_ready_if_unreconciled(all: &mut [Condition], found: &[Condition]) {
 
 /// Builds `status.why` from the judgement, any blocking reason and the resource problems.
 fn status_message(inputs: &StatusInputs<'_>) -> String {
-    let StatusInputs {
+    let PassDecision {
         observed,
         judgement,
         plan,
-        resources,
-        backup,
-        failure_message,
         ..
-    } = inputs;
+    } = inputs.decision;
     let mut text = judgement.why.clone();
     let blocker = match plan {
         Plan::Wait(blocker) | Plan::NeedsHuman(blocker) => Some(blocker.as_str()),
-        Plan::Settled | Plan::Do(_) => failure_message.as_deref(),
+        Plan::Settled | Plan::Do(_) => inputs.failure_message.as_deref(),
     };
     let blocker = blocker
         .filter(|blocker| *blocker != text)
         .map(str::to_owned);
-    let found = resources
+    let found = inputs
+        .resources
         .abnormal_conditions()
         .map(|found| found.message.clone());
-    let backup_problems = backup
+    let backup_problems = inputs
+        .backup
         .problems()
         .filter(|problem| *problem != judgement.why);
     let found = found.chain(backup_problems.map(str::to_owned));
@@ -324,7 +315,7 @@ fn instance_status(
     previous: &MySQLClusterStatus,
     instance: &InstanceReport,
 ) -> InstanceStatus {
-    let observed = inputs.observed;
+    let observed = &inputs.decision.observed;
     let InstanceReport {
         ordinal,
         role,
@@ -347,7 +338,7 @@ fn instance_status(
         errant_gtids: errant.map(ToString::to_string),
         archives: rollback_archives::build_archive_status(
             rollback_archives::archives_in_status(&previous.instances, &name),
-            inputs.archives.get(ordinal).map(Vec::as_slice),
+            inputs.decision.archives.get(ordinal).map(Vec::as_slice),
         ),
         last_repair_id: inputs.notices.last_repair_ids.get(&name).copied(),
         message: Some(message.clone()).filter(|message| !message.is_empty()),

@@ -45,10 +45,7 @@ impl StatusWriter {
             return Ok(());
         }
         let inputs = StatusInputs {
-            observed: &decision.observed,
-            judgement: &decision.judgement,
-            plan: &decision.plan,
-            archives: &decision.archives,
+            decision,
             resources,
             backup: &cluster.shared.backup.report(base.status.as_ref()),
             notices,
