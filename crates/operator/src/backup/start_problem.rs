@@ -4,8 +4,7 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
 
 use super::report::to_seconds;
-use crate::cluster::pod_diagnosis::{NOT_STARTED_REASON, diagnose_pod};
-use crate::cluster::resources::EventMessages;
+use crate::model::pod_diagnosis::{EventMessages, NOT_STARTED_REASON, diagnose_pod};
 
 /// Provisioning a volume normally takes less than this.
 const SCHEDULING_GRACE_SECONDS: i64 = 50;
@@ -64,8 +63,10 @@ pub(super) fn diagnose<'a>(
 
 /// A container that has exited may work after its restart.
 fn has_run(pod: &Pod) -> bool {
-    let statuses = pod.status.iter();
-    let containers = statuses.flat_map(|it| it.container_statuses.iter().flatten());
+    let containers = pod
+        .status
+        .iter()
+        .flat_map(|it| it.container_statuses.iter().flatten());
     let mut states = containers.flat_map(|it| it.state.iter().chain(&it.last_state));
     states.any(|state| state.terminated.is_some())
 }

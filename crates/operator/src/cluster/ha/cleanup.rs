@@ -16,18 +16,18 @@ use time::OffsetDateTime;
 use tokio::time::Instant;
 
 use super::act::pvcs::{GTIDS_BYTES_MAX, annotate_pvc};
-use super::addresses::agent_addresses;
 use super::observe::received_gtids;
-use super::{HaReconciler, status};
+use super::status;
 use crate::agents::{AgentPool, AgentSnapshot};
-use crate::cluster::ordinal::parse_ordinal;
-use crate::cluster::pvc_usage::{
-    has_retention_annotation, is_cluster_pvc, mounted_pvc_names, mounts_pvc,
-};
+use crate::context::agent_access::{agent_addresses, cached_ca};
 use crate::context::{Caches, Context, object_reference};
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::cache::ClusterKey;
 use crate::k8s::ownership::is_owned_by;
+use crate::model::ordinal::parse_ordinal;
+use crate::model::pvc_usage::{
+    has_retention_annotation, is_cluster_pvc, mounted_pvc_names, mounts_pvc,
+};
 
 /// How long to wait for Pods to terminate. Pods on an unreachable node never do.
 const POD_TERMINATION_TIMEOUT: Duration = Duration::from_mins(3);
@@ -65,29 +65,11 @@ impl LastKnownGtids {
 
 /// The cleanup that runs after a cluster's last pass.
 pub(super) struct PostDeletionCleanup {
-    context: Arc<Context>,
-    key: ClusterKey,
-    uid: String,
-    agents: AgentPool,
-    last_known_gtids: LastKnownGtids,
-}
-
-impl HaReconciler {
-    /// Hands the agent connections and known GTID sets over to the cleanup.
-    pub(super) fn prepare_cleanup(&mut self) -> PostDeletionCleanup {
-        let context = self.context.clone();
-        let trigger = self.shared.wake.clone();
-        let term = context.term.clone();
-        let empty_pool =
-            AgentPool::new(trigger, term, context.dialer.clone(), context.pacer.clone());
-        PostDeletionCleanup {
-            context,
-            key: self.key.clone(),
-            uid: self.uid.clone(),
-            agents: std::mem::replace(&mut self.agents, empty_pool),
-            last_known_gtids: std::mem::take(&mut self.last_known_gtids),
-        }
-    }
+    pub context: Arc<Context>,
+    pub key: ClusterKey,
+    pub uid: String,
+    pub agents: AgentPool,
+    pub last_known_gtids: LastKnownGtids,
 }
 
 impl PostDeletionCleanup {
@@ -119,7 +101,7 @@ impl PostDeletionCleanup {
 
     fn poll_agents(&mut self) {
         let caches = &self.context.caches;
-        let ca = crate::cluster::resources::cached_ca(caches, &self.key, &self.uid);
+        let ca = cached_ca(caches, &self.key, &self.uid);
         let desired = agent_addresses(caches, &self.key, &self.uid);
         let now = OffsetDateTime::now_utc();
         let heartbeat = Duration::from_millis(wire::HEARTBEAT_MILLISECONDS);

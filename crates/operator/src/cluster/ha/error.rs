@@ -5,9 +5,9 @@ use std::time::Duration;
 use api::MySQLCluster;
 use leader::NotLeader;
 
-use crate::cluster::crd_check::MissingCrdFields;
-use crate::cluster::record::RecordParseError;
+use crate::context::crd_check::MissingCrdFields;
 use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
+use crate::model::record::RecordParseError;
 
 /// An error that aborts a pass.
 #[derive(Debug, thiserror::Error)]
@@ -122,26 +122,7 @@ pub(super) enum ActionError {
 impl ActionError {
     /// Whether an object could not be created because its namespace is terminating.
     pub(super) fn is_namespace_terminating(&self) -> bool {
-        match self {
-            Self::Create { source, .. } => is_namespace_terminating(source),
-            Self::RecordConflict
-            | Self::WriteRecord(_)
-            | Self::CrdOutdated(_)
-            | Self::RecordMutated(_)
-            | Self::AgentRequest(_)
-            | Self::SetRole(_)
-            | Self::FallbackEndpoints(_)
-            | Self::NoValidSpec
-            | Self::DeletePod(_)
-            | Self::PvcRequest(_)
-            | Self::PvcInUse
-            | Self::ForeignPvc { .. }
-            | Self::PvcTerminating { .. }
-            | Self::PvcNewlyTerminating { .. }
-            | Self::ForeignPod { .. }
-            | Self::RoleLabelRateLimited { .. }
-            | Self::PodReplaced => false,
-        }
+        matches!(self, Self::Create { source, .. } if is_namespace_terminating(source))
     }
 
     /// Whether a quota, an admission policy or validation rejected a new object.

@@ -2,8 +2,9 @@
 //!
 //! Failed actions are not retried here: the next pass observes the result and plans again.
 
-pub(crate) mod backoff;
-pub(crate) mod commands;
+mod backoff;
+mod commands;
+pub(super) mod delays;
 mod outcome;
 pub(crate) mod pvcs;
 pub(crate) mod results;
@@ -24,25 +25,24 @@ use wire::CommandOutcome;
 use super::error::ActionError;
 use super::observe::labels_for_role;
 use crate::agents::{AgentClient, AgentPool, AgentRequestError};
-use crate::cluster::adoption::is_adoption_requested;
-use crate::cluster::crd_check::MissingCrdFields;
 use crate::cluster::endpoints::FallbackEndpointSlice;
-use crate::cluster::pvc_usage::is_cluster_pvc;
-use crate::cluster::record;
-use crate::cluster::resources::ValidatedSpec;
 use crate::cluster::{label_repair, role_labels};
+use crate::context::crd_check::MissingCrdFields;
 use crate::context::{Context, object_reference};
 use crate::k8s::merge::merge_patch;
 use crate::k8s::ownership::is_created_by;
 use crate::k8s::write_limits::ObjectPath;
 use crate::metrics::{CommandLabels, CommandOutcomeLabels};
+use crate::model::adoption::is_adoption_requested;
+use crate::model::pvc_usage::is_cluster_pvc;
+use crate::model::record;
+use crate::model::validated_spec::ValidatedSpec;
 use commands::ClusterIdentity;
 pub(super) use outcome::ActionOutcome;
 use pvcs::PvcRef;
 
 /// The inputs shared by all actions of one pass.
 pub(super) struct ActionContext<'a> {
-    /// Caches and metrics.
     pub context: &'a Context,
     /// The client with this cluster's priority.
     pub client: &'a Client,
@@ -52,7 +52,6 @@ pub(super) struct ActionContext<'a> {
     pub observed: &'a Observed,
     pub judgement: &'a Judgement,
     pub agents: &'a AgentPool,
-    /// The last valid spec.
     pub valid_spec: Option<&'a ValidatedSpec>,
 }
 
@@ -62,17 +61,6 @@ pub(super) struct ExecutedAction<'a> {
     pub result: Result<ActionOutcome, ActionError>,
     pub started_at: Instant,
     pub finished_at: Instant,
-}
-
-impl ExecutedAction<'_> {
-    /// Whether the CRD schema or a webhook prevents storing the HA record unchanged. An immediate
-    /// retry would fail the same way.
-    pub(super) fn is_record_unstorable(&self) -> bool {
-        matches!(
-            self.result,
-            Err(ActionError::CrdOutdated(_) | ActionError::RecordMutated(_))
-        )
-    }
 }
 
 /// Executes the actions concurrently. The actions of a plan are independent.
@@ -138,7 +126,8 @@ fn pvc_ref(ordinal: Ordinal, generation: u32, uid: &str) -> PvcRef<'_> {
     }
 }
 
-/// Writes the HA record with compare-and-swap on the resource version (R1).
+/// Writes the HA record with compare-and-swap on the resource version, so that a plan based on a
+/// stale read, or made by a former leader, cannot be committed (R1).
 ///
 /// Field validation is strict. Otherwise an outdated CRD would silently prune unknown fields and
 /// the operator would repeat the write forever.
@@ -146,7 +135,7 @@ async fn write_record(
     ctx: &ActionContext<'_>,
     record: &Record,
 ) -> Result<ActionOutcome, ActionError> {
-    let api = cluster_api(ctx);
+    let api: Api<MySQLCluster> = namespaced_api(ctx);
     let name = ctx.cluster.name_any();
     let desired = record::to_status(record);
     let from = serde_json::to_value(stored_ha_record(ctx.cluster)).unwrap_or_default();
@@ -283,8 +272,7 @@ async fn set_role_label(
         let namespace = object.namespace;
         return Err(ActionError::RoleLabelRateLimited { namespace, name });
     }
-    let labelled =
-        role_labels::set_role_labels(&api, (&name, &pod.uid), labels_for_role(role)).await;
+    let labelled = role_labels::set_role_labels(&api, &name, &pod.uid, labels_for_role(role)).await;
     let role_labels::RoleLabelUpdate {
         previous_managers,
         version,
@@ -414,7 +402,7 @@ async fn ensure_pvc(
     let pvc = pvcs::size_new_pvc(ctx, &spec.cluster().storage, pvc)
         .await
         .map_err(failed)?;
-    let pvc = crate::cluster::resources::to_apply_patch(&pvc);
+    let pvc = crate::k8s::apply::to_apply_patch(&pvc);
     api.patch(&name, &params, &Patch::Apply(&pvc))
         .await
         .map_err(failed)?;
@@ -470,11 +458,6 @@ async fn delete_pod(
         Err(kube::Error::Api(status)) if status.code == 409 => Ok(ActionOutcome::Unchanged),
         Err(error) => Err(ActionError::DeletePod(error)),
     }
-}
-
-fn cluster_api(ctx: &ActionContext<'_>) -> Api<MySQLCluster> {
-    let namespace = ctx.cluster.namespace().unwrap_or_default();
-    Api::namespaced(ctx.client.clone(), &namespace)
 }
 
 pub(super) fn namespaced_api<K>(ctx: &ActionContext<'_>) -> Api<K>

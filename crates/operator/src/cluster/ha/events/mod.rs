@@ -1,10 +1,12 @@
-//! Derives events from HA record updates, action results and instance changes, without I/O.
+//! Derives events from HA record updates, action results and instance changes. Only `reporter`
+//! publishes them.
 
 mod actions;
 mod approvals;
 mod autonomous;
 mod manual_fence;
 mod pvcs;
+pub(super) mod reporter;
 mod rollback;
 pub(super) mod rollback_archives;
 mod self_fence;
@@ -13,7 +15,7 @@ mod situations;
 use std::collections::BTreeMap;
 
 use katazuke_core::conditions::InstanceReport;
-use katazuke_core::observed::{Comparison, SourceState};
+use katazuke_core::observed::{Agent, Comparison, SourceState};
 use katazuke_core::record::{
     Ordinal, Record, Transition, TransitionPhase, TransitionType, request_id,
 };
@@ -25,10 +27,9 @@ use katazuke_core::{Judgement, Observed};
 use crate::events::{ClusterEvent, EventReason};
 
 pub(super) use actions::action_event;
-pub(super) use approvals::{is_record_rebuilt, rejected_annotation_event};
-pub(super) use manual_fence::{FENCED, fenced_instances_from_status};
+pub(super) use approvals::is_record_rebuilt;
+pub(super) use manual_fence::FENCED;
 use pvcs::pending_deletion_events;
-pub(super) use situations::situation_change_event;
 
 /// An event for the MySQLCluster and, optionally, one of its Pods.
 #[derive(Debug, PartialEq)]
@@ -346,9 +347,7 @@ pub(super) fn instance_change_events(
         let previous = previous_states.get(&ordinal).cloned().unwrap_or_default();
         let state = InstanceEventState {
             situation: report.situation,
-            cloning: agent
-                .and_then(|agent| agent.job.as_deref())
-                .is_some_and(|job| job.starts_with("Clone")),
+            cloning: agent.is_some_and(Agent::is_cloning),
             job_failure: agent.and_then(|agent| agent.job_failure.clone()),
             pod_problem: pod.and_then(|pod| pod.problem.clone()),
             autonomous_resume: agent.and_then(|agent| agent.resumed_autonomously.clone()),

@@ -3,11 +3,11 @@
 //! Anything that could not be observed is `Seen::Unknown` rather than absent.
 
 mod agent;
-pub(crate) mod role_labels;
+pub(super) mod observer;
+mod role_labels;
 mod route;
 mod stored_topology;
 mod unused_pvcs;
-pub(crate) mod wait_clock;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -32,14 +32,15 @@ pub(super) use agent::received_gtids;
 use super::events::FENCED;
 use super::observe::role_labels::RoleLabelCache;
 use crate::agents::AgentSnapshot;
-use crate::cluster::adoption::{adoption_facts, is_adoption_requested};
-use crate::cluster::ordinal::parse_ordinal;
-use crate::cluster::pvc_usage::{has_retention_annotation, is_cluster_pvc, own_and_adopted_uids};
-use crate::cluster::record::durability_from_api;
-use crate::cluster::resources::EventMessages;
-use crate::cluster::{pod_diagnosis, pvc_replacement};
+use crate::cluster::pvc_replacement;
 use crate::k8s::labels;
 use crate::k8s::ownership::orphan_cluster_uid;
+use crate::model::adoption::{adoption_facts, is_adoption_requested};
+use crate::model::ordinal::parse_ordinal;
+use crate::model::pod_diagnosis;
+use crate::model::pod_diagnosis::EventMessages;
+use crate::model::pvc_usage::{has_retention_annotation, is_cluster_pvc, own_and_adopted_uids};
+use crate::model::record::durability_from_api;
 
 /// The inputs from which a snapshot is built.
 pub(super) struct SnapshotInputs<'a> {
@@ -56,7 +57,6 @@ pub(super) struct SnapshotInputs<'a> {
     pub pvcs: Option<BTreeMap<String, Arc<PersistentVolumeClaim>>>,
     /// EndpointSlices of the cluster's Services by name.
     pub slices: BTreeMap<String, Arc<EndpointSlice>>,
-    /// Nodes by name.
     pub node: &'a dyn Fn(&str) -> Option<Arc<Node>>,
     /// Whether a Pod must be replaced for the spec to take effect.
     pub is_outdated: &'a dyn Fn(Ordinal, &KubePod) -> bool,

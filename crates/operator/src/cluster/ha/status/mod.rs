@@ -3,29 +3,27 @@
 //! The status has no continuously changing values, so a stable cluster causes no writes.
 //! `status.ha` is left unchanged; only `act` writes it.
 
-pub(crate) mod publish;
-
-use std::collections::BTreeMap;
+pub(super) mod writer;
 
 use api::{InstanceStatus, MySQLCluster, MySQLClusterStatus, PrimaryChangeStatus, RetainedVolume};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition as KubeCondition, Time};
 use k8s_openapi::jiff::Timestamp;
 use katazuke_core::conditions::{self, Condition, InstanceReport};
 use katazuke_core::observed::{ClientAccess, Role, Seen, UnusedPvc};
-use katazuke_core::record::Ordinal;
-use katazuke_core::{Judgement, Observed, Plan, pending_scale_down_reason, retention_seconds};
+use katazuke_core::{Observed, Plan, pending_scale_down_reason, retention_seconds};
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
 use manifests::FieldManager;
 use serde_json::json;
 
+use super::decision::PassDecision;
 use super::error::PassError;
 use super::events::rollback_archives;
 use super::notices::PublishedNotices;
-use crate::backup::BackupReport;
-use crate::cluster::record::RecordParseError;
 use crate::context::ResourceReport;
+use crate::context::backup::BackupReport;
 use crate::k8s::merge::merge_patch;
+use crate::model::record::RecordParseError;
 
 /// The situation reported for an invalid HA record. It is not a `Situation` variant, because
 /// `judge` only receives valid records.
@@ -33,13 +31,9 @@ pub(super) const RECORD_UNREADABLE: &str = "RecordUnreadable";
 
 /// The inputs from which the status is built.
 pub(super) struct StatusInputs<'a> {
-    pub observed: &'a Observed,
-    pub judgement: &'a Judgement,
-    pub plan: &'a Plan,
-    /// The rollback archives of reachable instances with a readable volume.
-    pub archives: &'a BTreeMap<Ordinal, Vec<wire::RollbackArchive>>,
+    pub decision: &'a PassDecision,
     /// The results of the resources task.
-    pub findings: &'a ResourceReport,
+    pub resources: &'a ResourceReport,
     /// The results of the backup task.
     pub backup: &'a BackupReport,
     /// The current warnings and the latest repairs.
@@ -59,26 +53,24 @@ pub(super) fn build_status(
     now: &Time,
 ) -> MySQLClusterStatus {
     let StatusInputs {
-        observed,
-        judgement,
-        archives: _,
-        findings,
+        resources,
         backup,
         notices,
         switchover,
         failover,
-        plan: _,
-        failure_message: _,
+        ..
     } = inputs;
+    let observed = &inputs.decision.observed;
+    let judgement = &inputs.decision.judgement;
     let instances = conditions::instance_reports(observed);
     let serving = instances
         .iter()
         .filter(|instance| instance.role.is_some())
         .count();
     let mut all = conditions::conditions(observed, judgement);
-    clear_ready_if_unreconciled(&mut all, &findings.conditions);
-    all.extend(findings.conditions.iter().cloned());
-    let observed_generation = findings.generation.or(previous.observed_generation);
+    clear_ready_if_unreconciled(&mut all, &resources.conditions);
+    all.extend(resources.conditions.iter().cloned());
+    let observed_generation = resources.generation.or(previous.observed_generation);
     let all = all
         .iter()
         .map(|it| to_kube_condition(it, &previous.conditions, observed_generation, now));
@@ -112,7 +104,7 @@ pub(super) fn build_status(
                 .collect(),
             Seen::Absent | Seen::Unknown(_) => previous.retained_volumes.clone(),
         },
-        on_deletion: findings
+        on_deletion: resources
             .on_deletion
             .clone()
             .or_else(|| previous.on_deletion.clone()),
@@ -241,27 +233,26 @@ fn clear_ready_if_unreconciled(all: &mut [Condition], found: &[Condition]) {
 
 /// Builds `status.why` from the judgement, any blocking reason and the resource problems.
 fn status_message(inputs: &StatusInputs<'_>) -> String {
-    let StatusInputs {
+    let PassDecision {
         observed,
         judgement,
         plan,
-        findings,
-        backup,
-        failure_message,
         ..
-    } = inputs;
+    } = inputs.decision;
     let mut text = judgement.why.clone();
     let blocker = match plan {
         Plan::Wait(blocker) | Plan::NeedsHuman(blocker) => Some(blocker.as_str()),
-        Plan::Settled | Plan::Do(_) => failure_message.as_deref(),
+        Plan::Settled | Plan::Do(_) => inputs.failure_message.as_deref(),
     };
     let blocker = blocker
         .filter(|blocker| *blocker != text)
         .map(str::to_owned);
-    let found = findings
+    let found = inputs
+        .resources
         .abnormal_conditions()
         .map(|found| found.message.clone());
-    let backup_problems = backup
+    let backup_problems = inputs
+        .backup
         .problems()
         .filter(|problem| *problem != judgement.why);
     let found = found.chain(backup_problems.map(str::to_owned));
@@ -312,8 +303,9 @@ fn retained_volume_status(observed: &Observed, unused: &UnusedPvc) -> RetainedVo
 
 /// Counts replicas for the scale subresource, including Pods whose state is unknown.
 fn count_pods(observed: &Observed) -> usize {
-    let instances = observed.instances.values();
-    instances
+    observed
+        .instances
+        .values()
         .filter(|instance| !instance.pod.is_absent())
         .count()
 }
@@ -323,7 +315,7 @@ fn instance_status(
     previous: &MySQLClusterStatus,
     instance: &InstanceReport,
 ) -> InstanceStatus {
-    let observed = inputs.observed;
+    let observed = &inputs.decision.observed;
     let InstanceReport {
         ordinal,
         role,
@@ -346,7 +338,7 @@ fn instance_status(
         errant_gtids: errant.map(ToString::to_string),
         archives: rollback_archives::build_archive_status(
             rollback_archives::archives_in_status(&previous.instances, &name),
-            inputs.archives.get(ordinal).map(Vec::as_slice),
+            inputs.decision.archives.get(ordinal).map(Vec::as_slice),
         ),
         last_repair_id: inputs.notices.last_repair_ids.get(&name).copied(),
         message: Some(message.clone()).filter(|message| !message.is_empty()),
@@ -384,6 +376,11 @@ fn to_kube_condition(
 pub(super) fn now() -> Time {
     let seconds = Timestamp::now().as_second();
     Time(Timestamp::from_second(seconds).unwrap_or_default())
+}
+
+/// Returns the current Unix time.
+pub(super) fn now_seconds() -> u64 {
+    u64::try_from(now().0.as_second()).unwrap_or_default()
 }
 
 #[cfg(test)]
