@@ -2,8 +2,7 @@
 //! commands and reports the instance's state. It has no access to the Kubernetes API. It must stay
 //! small and must not panic, because mysqld exits with it.
 //!
-//! A module imports only those before it: `util`, `options`, `tls`, `volume`, `sql`, `error`,
-//! `mysqld`, `state`, `operations`, `sql_objects`, `jobs`, `commands`, `api`, `cli`, `run`.
+//! ARCHITECTURE.md describes the layers.
 
 mod api;
 mod cli;

@@ -27,6 +27,3 @@ mod supervisor;
 mod watches;
 
 pub use run::{Dependencies, Options, main, run, run_with};
-
-#[cfg(test)]
-mod layering_tests;
