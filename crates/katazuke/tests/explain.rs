@@ -7,7 +7,7 @@ mod text_fallback;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use katazuke_core::{conditions, judge, notation, plan};
+use katazuke_core::{conditions, judge, plan};
 use operator::context::explanations::{OutputFormat, PassExplanation, PassExplanations};
 use operator::k8s::cache::ClusterKey;
 use wire::explanation::Explanation;
@@ -37,7 +37,7 @@ fn json_and_text_agree_in_every_scenario() {
     let explanations = PassExplanations::default();
     let mut state_names = BTreeSet::new();
     for snapshot in snapshots() {
-        let observed = notation::parse_snapshot(&snapshot).unwrap();
+        let observed = scenario::parse_snapshot(&snapshot).unwrap();
         let judgement = judge(&observed);
         let pass = PassExplanation {
             at: "2026-01-01T00:00:00Z".parse().unwrap(),
