@@ -1,6 +1,6 @@
 //! The error of commands, and of the jobs and steps that they share code with.
 
-use std::io;
+use std::{fmt, io};
 
 use wire::{CommandOutcome, RejectionReason};
 
@@ -46,6 +46,14 @@ impl CommandError {
         Self::refused(RejectionReason::WrongState, message)
     }
 
+    pub(crate) fn failed(message: impl fmt::Display) -> Self {
+        Self::Failed(message.to_string())
+    }
+
+    pub(crate) fn job_in_progress(job: &wire::JobProgress) -> Self {
+        Self::wrong_state(format!("a {} job is in progress: {}", job.kind, job.stage))
+    }
+
     pub(crate) fn volume_unavailable() -> Self {
         Self::wrong_state(
             "the data volume is locked by another process, or the agent's record.json is unreadable",
@@ -73,4 +81,20 @@ impl From<CommandError> for CommandOutcome {
             | CommandError::Failed(_) => Self::Failed { message },
         }
     }
+}
+
+pub(crate) fn failed_to(operation: &'static str) -> impl Fn(io::Error) -> CommandError + Copy {
+    move |source| CommandError::Io { operation, source }
+}
+
+/// Runs file I/O on a blocking thread. A panic is reported as a failure of `operation`.
+pub(crate) async fn run_blocking<T: Send + 'static>(
+    operation: &'static str,
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> Result<T, CommandError> {
+    let result = tokio::task::spawn_blocking(work).await;
+    result
+        .map_err(io::Error::other)
+        .flatten()
+        .map_err(failed_to(operation))
 }

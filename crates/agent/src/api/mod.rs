@@ -189,16 +189,16 @@ async fn serve_connection(
     served.map_err(io::Error::other)
 }
 
-async fn handle_peer_status(State(agent): State<Arc<Agent>>, body: Bytes) -> Response {
-    let refused =
-        |error: &dyn std::fmt::Display| (StatusCode::CONFLICT, error.to_string()).into_response();
-    match serde_json::from_slice(&body) {
-        Ok(request) => match local_peer_status(&agent, &request) {
-            Ok(status) => Json(status).into_response(),
-            Err(error) => refused(&error),
-        },
-        Err(error) => refused(&error),
-    }
+fn conflict(error: impl std::fmt::Display) -> (StatusCode, String) {
+    (StatusCode::CONFLICT, error.to_string())
+}
+
+async fn handle_peer_status(
+    State(agent): State<Arc<Agent>>,
+    body: Bytes,
+) -> axum::response::Result<Json<wire::PeerStatus>> {
+    let request = serde_json::from_slice(&body).map_err(conflict)?;
+    Ok(Json(local_peer_status(&agent, &request).map_err(conflict)?))
 }
 
 async fn handle_sql_object(State(agent): State<Arc<Agent>>, body: Bytes) -> Response {
@@ -213,21 +213,17 @@ async fn handle_sql_object(State(agent): State<Arc<Agent>>, body: Bytes) -> Resp
     }
 }
 
-async fn handle_config_validation(State(agent): State<Arc<Agent>>, body: Bytes) -> Response {
-    let refused =
-        |error: &dyn std::fmt::Display| (StatusCode::CONFLICT, error.to_string()).into_response();
-    let request = match serde_json::from_slice::<ConfigValidationRequest>(&body) {
-        Ok(request) => request,
-        Err(error) => return refused(&error),
-    };
-    let login = match require_running(&agent.mysqld_slot) {
-        Ok(running) => running.login.clone(),
-        Err(error) => return refused(&error),
-    };
-    match validate_config(&agent.options, &agent.children, login, &request.my_cnf).await {
-        Ok(result) => Json(result).into_response(),
-        Err(error) => refused(&error),
-    }
+async fn handle_config_validation(
+    State(agent): State<Arc<Agent>>,
+    body: Bytes,
+) -> axum::response::Result<Json<wire::ConfigValidationResponse>> {
+    let request: ConfigValidationRequest = serde_json::from_slice(&body).map_err(conflict)?;
+    let login = require_running(&agent.mysqld_slot)
+        .map_err(conflict)?
+        .login
+        .clone();
+    let result = validate_config(&agent.options, &agent.children, login, &request.my_cnf).await;
+    Ok(Json(result.map_err(conflict)?))
 }
 
 async fn handle_hosts(
@@ -244,29 +240,25 @@ async fn handle_expedite(State(agent): State<Arc<Agent>>) -> Json<()> {
 }
 
 async fn handle_command(State(agent): State<Arc<Agent>>, body: Bytes) -> Json<CommandResponse> {
-    match serde_json::from_slice::<CommandRequest>(&body) {
+    let outcome = match serde_json::from_slice::<CommandRequest>(&body) {
         Ok(request) => {
             agent.operator_presence.command_received();
             // Use a separate task, so that a client disconnect cannot cancel the command midway.
             let worker = Arc::clone(&agent);
-            match tokio::spawn(async move { dispatch::handle_request(&worker, request).await })
-                .await
-            {
-                Ok(reply) => Json(reply),
-                Err(error) => Json(CommandResponse {
-                    outcome: CommandOutcome::Failed {
-                        message: error.to_string(),
-                    },
-                    state: agent.published.get(),
-                }),
+            let task =
+                tokio::spawn(async move { dispatch::handle_request(&worker, request).await });
+            match task.await {
+                Ok(reply) => return Json(reply),
+                Err(error) => CommandOutcome::Failed {
+                    message: error.to_string(),
+                },
             }
         }
-        Err(error) => Json(CommandResponse {
-            outcome: CommandOutcome::Refused {
-                refusal: RejectionReason::Unknown,
-                message: error.to_string(),
-            },
-            state: agent.published.get(),
-        }),
-    }
+        Err(error) => CommandOutcome::Refused {
+            refusal: RejectionReason::Unknown,
+            message: error.to_string(),
+        },
+    };
+    let state = agent.published.get();
+    Json(CommandResponse { outcome, state })
 }

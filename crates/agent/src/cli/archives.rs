@@ -63,12 +63,9 @@ impl From<io::Error> for CliError {
 
 /// Runs an `archive` subcommand.
 pub fn run_archive_command(command: &ArchiveCommand) -> ExitCode {
-    let ArchiveCommand {
-        agent_dir,
-        subcommand,
-    } = command;
+    let agent_dir = &command.agent_dir;
     let archive_dir = agent_dir.join("archive");
-    let done = match subcommand {
+    let done = match &command.subcommand {
         ArchiveSubcommand::List => list_archives(&archive_dir),
         ArchiveSubcommand::Show { name } => show_archive(&archive_dir, name),
         ArchiveSubcommand::Raw { name, file } => {

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use wire::{AgentState, CommandOutcome, RecordRevision, RejectionReason, ServerState};
+use wire::{AgentState, CommandOutcome, RecordRevision, RejectionReason};
 
 use super::commit_empty;
 use super::promote::{reset_replication, set_semi_sync};
@@ -14,7 +14,7 @@ use crate::jobs::semisync::external_replicas;
 use crate::jobs::standby;
 use crate::operations::CommandSession;
 use crate::sql::accounts::{from_client_sessions, kill_clients};
-use crate::sql::session::column_text;
+use crate::sql::session::first_text;
 use crate::state::strictness::WritablePrimary;
 use crate::util::lock;
 
@@ -89,10 +89,7 @@ pub(crate) async fn enable_writes(
         context.running.standby_opened.notify_one();
     }
     // Disabling `super_read_only` leaves `read_only` on, so that is disabled separately.
-    context
-        .session
-        .execute("SET GLOBAL super_read_only=OFF")
-        .await?;
+    context.execute("SET GLOBAL super_read_only=OFF").await?;
     if k > 0 {
         // Account statements are now allowed, while client writes are still blocked.
         external_replicas::block_before_enabling_writes(
@@ -104,12 +101,9 @@ pub(crate) async fn enable_writes(
     if is_standby {
         standby::reject_writes(&mut context.session).await?;
     } else {
-        context.session.execute("SET GLOBAL read_only=OFF").await?;
+        context.execute("SET GLOBAL read_only=OFF").await?;
     }
-    context
-        .session
-        .execute("SET GLOBAL offline_mode=OFF")
-        .await?;
+    context.execute("SET GLOBAL offline_mode=OFF").await?;
     context.observe().await?;
     Ok(CommandOutcome::Done)
 }
@@ -171,10 +165,7 @@ pub(crate) async fn disable_writes(
         runtime.drift.clear();
     }
     // Reject new connections while the Service still routes here.
-    context
-        .session
-        .execute("SET GLOBAL offline_mode=ON")
-        .await?;
+    context.execute("SET GLOBAL offline_mode=ON").await?;
     kill_clients(&mut context.session).await?;
     let server = context.observe().await?;
     if server.replication.is_some() {
@@ -197,15 +188,12 @@ pub(crate) async fn set_super_read_only(
     }
     let seconds = bound.as_millis().div_ceil(2000).max(1);
     let set_timeout = format!("SET SESSION lock_wait_timeout={seconds}");
-    context.session.execute(&set_timeout).await?;
+    context.execute(&set_timeout).await?;
     let result = context
         .session
         .execute_with_timeout("SET GLOBAL super_read_only=ON", bound + GRACE_PERIOD)
         .await;
-    let restored = context
-        .session
-        .execute("SET SESSION lock_wait_timeout=5")
-        .await;
+    let restored = context.execute("SET SESSION lock_wait_timeout=5").await;
     match result {
         Ok(()) => {
             let mut runtime = lock(&context.running.state);
@@ -216,23 +204,20 @@ pub(crate) async fn set_super_read_only(
         Err(error) if error.code().is_some() => {
             // `read_only` stays on if only the second wait timed out.
             if lock(&context.running.state).is_writable_primary() {
-                context.session.execute("SET GLOBAL read_only=OFF").await?;
+                context.execute("SET GLOBAL read_only=OFF").await?;
             }
-            Err(if error.code() == Some(LOCK_WAIT_TIMEOUT) {
-                blocked_error(&format!(
-                    "setting super_read_only timed out after {seconds} s, blocked by {}",
-                    describe_blocking_sessions(context).await
-                ))
+            let message = if error.code() == Some(LOCK_WAIT_TIMEOUT) {
+                let sessions = describe_blocking_sessions(context).await;
+                format!(
+                    "setting super_read_only timed out after {seconds} s, blocked by {sessions}"
+                )
             } else {
-                blocked_error(&error.to_string())
-            })
+                error.to_string()
+            };
+            Err(CommandError::refused(RejectionReason::Blocked, message))
         }
         Err(error) => Err(error.into()),
     }
-}
-
-fn blocked_error(message: &str) -> CommandError {
-    CommandError::refused(RejectionReason::Blocked, message)
 }
 
 /// Sessions that hold the global or commit locks for which `read_only` waits (MySQL's
@@ -252,13 +237,7 @@ async fn describe_blocking_sessions(context: &mut CommandSession<'_>) -> String 
     for statement in [LOCK_HOLDERS_QUERY, OLDEST_TRANSACTIONS_QUERY] {
         match context.session.query(statement).await {
             Ok(rows) if rows.is_empty() => {}
-            Ok(rows) => {
-                let sessions: Vec<String> = rows
-                    .iter()
-                    .filter_map(|row| column_text(row, "who"))
-                    .collect();
-                return sessions.join(", ");
-            }
+            Ok(rows) => return column_texts::<Vec<_>>(&rows, "who").join(", "),
             Err(error) => return error.to_string(),
         }
     }
@@ -270,20 +249,12 @@ pub(crate) async fn enable_replica_reads(
     context: &mut CommandSession<'_>,
 ) -> Result<CommandOutcome, CommandError> {
     let server = context.observe().await?;
-    let ServerState {
-        replication,
-        read_only,
-        ..
-    } = server;
-    if !replication.is_some_and(|replication| replication.applier) || !read_only {
+    if !server.replication.is_some_and(|it| it.applier) || !server.read_only {
         return Err(CommandError::wrong_state(
             "the instance is not a read-only replica with a running applier",
         ));
     }
-    context
-        .session
-        .execute("SET GLOBAL offline_mode=OFF")
-        .await?;
+    context.execute("SET GLOBAL offline_mode=OFF").await?;
     context.observe().await?;
     Ok(CommandOutcome::Done)
 }
@@ -298,10 +269,7 @@ pub(crate) async fn enable_primary_reads(
             "the instance is still a replica or is already writable",
         ));
     }
-    context
-        .session
-        .execute("SET GLOBAL offline_mode=OFF")
-        .await?;
+    context.execute("SET GLOBAL offline_mode=OFF").await?;
     context.observe().await?;
     Ok(CommandOutcome::Done)
 }
@@ -311,27 +279,16 @@ pub(crate) async fn enable_primary_reads(
 pub(crate) async fn disable_client_access(
     context: &mut CommandSession<'_>,
 ) -> Result<CommandOutcome, CommandError> {
-    context
-        .session
-        .execute("SET GLOBAL offline_mode=ON")
-        .await?;
+    context.execute("SET GLOBAL offline_mode=ON").await?;
     let topology = context.agent.published.get().last_topology;
     if topology.is_some_and(|stored| stored.topology.transition.is_some()) {
         return Ok(CommandOutcome::Done);
     }
     let deadline = Instant::now() + GRACE_PERIOD;
+    let query = format!("SELECT COUNT(*) AS clients {}", from_client_sessions());
     loop {
-        let rows = context
-            .session
-            .query(&format!(
-                "SELECT COUNT(*) AS clients {}",
-                from_client_sessions()
-            ))
-            .await?;
-        let none = rows
-            .first()
-            .and_then(|row| column_text(row, "clients"))
-            .is_some_and(|count| count == "0");
+        let rows = context.session.query(&query).await?;
+        let none = first_text(&rows, "clients").as_deref() == Some("0");
         // Sessions with CONNECTION_ADMIN stay connected.
         if none || Instant::now() >= deadline {
             context.observe().await?;

@@ -5,13 +5,13 @@ use std::{sync::Arc, time::Duration};
 
 use gtid::GtidSet;
 use tokio::time::{Instant, sleep};
-use wire::{CommandOutcome, JobKind, ReceiverState, ServerState};
+use wire::{CommandOutcome, JobKind, ReceiverState};
 
 use super::replicate::start_thread;
 use crate::error::CommandError;
 use crate::operations::{CommandSession, require_running};
 use crate::sql::accounts::kill_clients;
-use crate::sql::session::column_text;
+use crate::sql::session::first_text;
 use crate::state::Agent;
 use crate::util::lock;
 
@@ -55,11 +55,8 @@ pub(crate) async fn catch_up(agent: &Arc<Agent>) -> Result<CommandOutcome, Comma
         .begin(JobKind::CatchUp, "applying relay logs");
     let agent = Arc::clone(agent);
     tokio::spawn(async move {
-        let failure = wait_until_applied(&agent, receiver)
-            .await
-            .err()
-            .map(|error| error.to_string());
-        agent.job_slot.end(failure);
+        let result = wait_until_applied(&agent, receiver).await;
+        agent.job_slot.end(result);
     });
     Ok(CommandOutcome::Started)
 }
@@ -69,15 +66,10 @@ async fn poll_applier(context: &mut CommandSession<'_>) -> Result<ApplierProgres
     lock(&context.running.state)
         .applier_recovery
         .hide_transient_stop(&mut server);
-    let ServerState {
-        executed,
-        replication,
-        ..
-    } = server;
-    let Some(replication) = replication else {
+    let Some(replication) = server.replication else {
         return Ok(ApplierProgress::Applied);
     };
-    let missing = replication.retrieved.subtract(&executed);
+    let missing = replication.retrieved.subtract(&server.executed);
     if missing.is_empty() {
         return Ok(ApplierProgress::Applied);
     }
@@ -107,7 +99,7 @@ async fn describe_progress(context: &mut CommandSession<'_>, missing: &GtidSet) 
         .query(CHANGED_ROWS_QUERY)
         .await
         .unwrap_or_default();
-    match rows.first().and_then(|row| column_text(row, "changed")) {
+    match first_text(&rows, "changed") {
         Some(changed) if changed != "0" => {
             format!("{backlog}, {changed} rows changed in the current one")
         }

@@ -37,12 +37,9 @@ pub(crate) fn start_clone(
     let agent = Arc::clone(agent);
     let donor = donor.clone();
     tokio::spawn(async move {
-        let failure = run_clone_job(&agent, &donor)
-            .await
-            .err()
-            .map(|error| error.to_string());
+        let result = run_clone_job(&agent, &donor).await;
         agent.volume_status.refresh(&LiveBinlog::default());
-        agent.job_slot.end(failure);
+        agent.job_slot.end(result);
     });
     Ok(CommandOutcome::Started)
 }
@@ -91,19 +88,11 @@ async fn verify_donor(
         Ok::<_, mysql_async::Error>(row)
     };
     let donor_name = format!("donor {}:{}", donor.host, donor.port);
-    let (uuid, collation_server, filesystem) = match timeout(DONOR_QUERY_TIMEOUT, query).await {
-        Ok(Ok(row)) => row.unwrap_or_default(),
-        Ok(Err(error)) => {
-            return Err(CommandError::Failed(format!(
-                "failed to query {donor_name}: {error}"
-            )));
-        }
-        Err(_) => {
-            return Err(CommandError::Failed(format!(
-                "{donor_name} did not respond"
-            )));
-        }
-    };
+    let (uuid, collation_server, filesystem) = timeout(DONOR_QUERY_TIMEOUT, query)
+        .await
+        .map_err(|_| CommandError::Failed(format!("{donor_name} did not respond")))?
+        .map_err(|error| CommandError::Failed(format!("failed to query {donor_name}: {error}")))?
+        .unwrap_or_default();
     if uuid == donor.uuid.to_string() {
         return Ok(CharacterSets {
             collation_server,

@@ -35,7 +35,7 @@ pub(crate) async fn delete_expired(
         removed
     })
     .await
-    .map_err(|error| CommandError::Failed(error.to_string()))?;
+    .map_err(CommandError::failed)?;
     match removed {
         Ok(Some(archive)) => {
             tracing::info!(name = archive.name, gtids = %archive.gtids, "deleted expired rollback archive");

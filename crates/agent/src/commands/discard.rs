@@ -13,8 +13,8 @@ use wire::{
     RollbackMethod, VolumeState,
 };
 
-use super::{is_job_running, require_stopped};
-use crate::error::CommandError;
+use super::{data_on, is_job_running, require_stopped};
+use crate::error::{CommandError, failed_to};
 use crate::operations::datadir::ensure_preinitialized_dir;
 use crate::operations::replication::{stop_applier, stop_receiver};
 use crate::operations::{CommandSession, renew_incarnation};
@@ -39,11 +39,8 @@ pub(crate) async fn discard_data(
     if is_job_running(&agent.published, JobKind::Discard)? {
         return Ok(CommandOutcome::Started);
     }
-    let on_disk = match agent.published.get().volume {
-        VolumeState::Data { on_disk } => on_disk,
-        VolumeState::Empty | VolumeState::Partial { .. } => return Ok(CommandOutcome::Done),
-        VolumeState::Unreadable { message } => return Err(CommandError::wrong_state(message)),
-        VolumeState::Locked => return Err(CommandError::volume_unavailable()),
+    let Some(on_disk) = data_on(agent.published.get().volume)? else {
+        return Ok(CommandOutcome::Done);
     };
     let worker = Arc::clone(agent);
     let kept = kept.clone();
@@ -58,10 +55,7 @@ pub(crate) async fn discard_data(
         worker.volume_status.refresh(&LiveBinlog::default());
         done
     });
-    match done.await {
-        Ok(done) => done?,
-        Err(error) => return Err(CommandError::Failed(error.to_string())),
-    }
+    done.await.map_err(CommandError::failed)??;
     spawn_preinitialization(agent);
     Ok(CommandOutcome::Done)
 }
@@ -73,7 +67,6 @@ fn archive_and_delete_data(
     epoch: u64,
     kept: &GtidSet,
 ) -> Result<(), CommandError> {
-    let io = |operation| move |source| CommandError::Io { operation, source };
     let datadir = &options.datadir;
     let agent_dir = &options.agent_dir;
     // Resume a rollback with its original parameters. A binlog truncation becomes a discard.
@@ -116,13 +109,14 @@ fn archive_and_delete_data(
         )?;
     }
     renew_incarnation(record_store)?;
-    durable::remove_file(&datadir.join("auto.cnf")).map_err(io("remove auto.cnf"))?;
+    durable::remove_file(&datadir.join("auto.cnf")).map_err(failed_to("remove auto.cnf"))?;
     let discarded = agent_dir.join(DISCARDED_DIR);
-    durable::remove_directory(&discarded).map_err(io("remove previously discarded data"))?;
-    durable::rename(datadir, &discarded).map_err(io("rename the data directory for deletion"))?;
+    durable::remove_directory(&discarded).map_err(failed_to("remove previously discarded data"))?;
+    durable::rename(datadir, &discarded)
+        .map_err(failed_to("rename the data directory for deletion"))?;
     record_store.update(|record| record.unlogged = GtidSet::default())?;
     record::remove_rollback_marker(agent_dir)?;
-    durable::remove_directory(&discarded).map_err(io("remove the discarded data"))
+    durable::remove_directory(&discarded).map_err(failed_to("remove the discarded data"))
 }
 
 /// Pre-initializes a data directory in the background if the volume is empty.
@@ -186,7 +180,7 @@ pub(crate) async fn discard_relay_logs(
         archive_relay_logs(context, server.uuid, kept, &errant)?;
     }
     renew_incarnation(&context.agent.record_store)?;
-    context.session.execute("RESET REPLICA ALL").await?;
+    context.execute("RESET REPLICA ALL").await?;
     let poll_start = context.agent.mysqld_slot.begin_observation(context.running);
     lock(&context.running.state).relay.reset(poll_start.number);
     context.observe().await?;

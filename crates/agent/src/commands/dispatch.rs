@@ -10,11 +10,12 @@ use wire::{
     RejectionReason, VolumeState,
 };
 
+use super::{require_data, require_own_cluster};
 use crate::commands::{
     access, app_account, catch_up, clone, commit_empty, delete_archive, discard, durability, fence,
     initialize, promote, replicate, require_stopped, shutdown, truncate_binlog, variables,
 };
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::jobs::supervisor;
 use crate::operations::{CommandSession, peer_accounts, require_running};
 use crate::state::Agent;
@@ -35,10 +36,8 @@ pub(crate) async fn handle_request(agent: &Arc<Agent>, request: CommandRequest) 
     let revision = request.revision;
     agent.published.stop_expediting();
     agent.published.activate();
-    let outcome = match validate_and_execute(agent, &request).await {
-        Ok(outcome) => outcome,
-        Err(error) => CommandOutcome::from(error),
-    };
+    let result = validate_and_execute(agent, &request).await;
+    let outcome = result.unwrap_or_else(CommandOutcome::from);
     log_outcome(&request, &outcome);
     if matches!(outcome, CommandOutcome::Done | CommandOutcome::Started) {
         agent.mysqld_slot.record_executed_command(revision);
@@ -93,71 +92,27 @@ async fn validate_and_execute(
     agent: &Arc<Agent>,
     request: &CommandRequest,
 ) -> Result<CommandOutcome, CommandError> {
-    match &request.command {
-        Command::FenceSelf => {
-            validate_and_persist(agent, request)?;
-            fence::fence_self(&agent.record_store, &agent.mysqld_slot, request.revision).await
-        }
-        Command::Kill => {
-            validate_and_persist(agent, request)?;
-            Ok(shutdown::kill(&agent.mysqld_slot).await)
-        }
-        Command::Fence => {
-            // Fencing has its own timeout and kills a hung mysqld.
-            validate_and_persist(agent, request)?;
-            fence::fence(agent, request.revision).await
-        }
-        Command::Initialise
-        | Command::Clone { .. }
-        | Command::Boot
-        | Command::Resume
-        | Command::RenewUuid
-        | Command::Follow { .. }
-        | Command::Admit { .. }
-        | Command::CatchUp
-        | Command::Promote { .. }
-        | Command::SemiSync { .. }
-        | Command::Open { .. }
-        | Command::ServeReads
-        | Command::OpenReads
-        | Command::CloseReads
-        | Command::Freeze { .. }
-        | Command::Stop
-        | Command::Trim { .. }
-        | Command::Discard { .. }
-        | Command::DiscardRelayLogs { .. }
-        | Command::DropArchive { .. }
-        | Command::EnsureApp
-        | Command::CommitEmpty { .. }
-        | Command::PutBack { .. }
-        | Command::Peers => {
-            let Ok(_guard) = timeout(QUEUE_TIMEOUT, agent.command_lock.lock()).await else {
-                return Err(CommandError::wrong_state(
-                    "timed out after one minute waiting for another command to finish",
-                ));
-            };
-            validate_and_persist(agent, request)?;
-            execute_command(agent, request).await
-        }
-    }
+    let bypasses_queue = matches!(
+        request.command,
+        Command::Fence | Command::FenceSelf | Command::Kill
+    );
+    let _guard = if bypasses_queue {
+        None
+    } else {
+        let message = "timed out after one minute waiting for another command to finish";
+        let guard = timeout(QUEUE_TIMEOUT, agent.command_lock.lock()).await;
+        Some(guard.map_err(|_| CommandError::wrong_state(message))?)
+    };
+    validate_and_persist(agent, request)?;
+    execute_command(agent, request).await
 }
 
 /// Rejects stale or misdirected commands (R2), then persists the version and topology.
 fn validate_and_persist(agent: &Agent, request: &CommandRequest) -> Result<(), CommandError> {
-    if request.cluster_uid != agent.options.cluster_uid {
-        let message = format!(
-            "this agent belongs to cluster {}",
-            agent.options.cluster_uid
-        );
-        return Err(CommandError::refused(RejectionReason::NotMe, message));
-    }
+    require_own_cluster(&agent.options, &request.cluster_uid)?;
     let checked = agent.record_store.update(|record| {
         if request.revision.version < record.seen.version {
-            let message = format!(
-                "the command was superseded by HA record version {}",
-                record.seen.version
-            );
-            return Err(CommandError::refused(RejectionReason::Stale, message));
+            return Err(CommandError::superseded(record.seen.version));
         }
         check_server_uuid(&agent.published, request.uuid)?;
         if request.revision.version > record.seen.version {
@@ -181,19 +136,13 @@ fn validate_and_persist(agent: &Agent, request: &CommandRequest) -> Result<(), C
 
 fn check_server_uuid(published: &PublishedState, uuid: Option<Uuid>) -> Result<(), CommandError> {
     let state = published.get();
-    let own_uuid = match (state.mysqld, state.volume) {
-        (MysqldState::Running { server }, _) => Some(server.uuid),
-        (MysqldState::Gated { .. } | MysqldState::Starting, VolumeState::Data { on_disk }) => {
-            // During a rollback, auto.cnf may already be deleted.
-            on_disk.uuid.or(on_disk.rollback.map(|marker| marker.uuid))
-        }
-        (
-            MysqldState::Gated { .. } | MysqldState::Starting,
-            VolumeState::Locked
-            | VolumeState::Empty
-            | VolumeState::Partial { .. }
-            | VolumeState::Unreadable { .. },
-        ) => None,
+    let own_uuid = if let MysqldState::Running { server } = state.mysqld {
+        Some(server.uuid)
+    } else if let VolumeState::Data { on_disk } = state.volume {
+        // During a rollback, auto.cnf may already be deleted.
+        on_disk.uuid.or(on_disk.rollback.map(|marker| marker.uuid))
+    } else {
+        None
     };
     if uuid == own_uuid {
         return Ok(());
@@ -247,8 +196,12 @@ async fn execute_command(
         Command::Initialise => initialize::start_initialization(agent),
         Command::Clone { donor } => clone::start_clone(agent, donor),
         Command::Boot => ensure_started(agent, request.revision),
-        Command::Resume => resume_primary(agent, request),
+        Command::Resume => {
+            access::require_not_fenced(&agent.published.get(), request.revision)?;
+            ensure_started(agent, request.revision)
+        }
         Command::RenewUuid => renew_uuid(agent, request.revision),
+        // Fencing has its own timeout and kills a hung mysqld.
         Command::Fence => fence::fence(agent, request.revision).await,
         Command::FenceSelf => {
             fence::fence_self(&agent.record_store, &agent.mysqld_slot, request.revision).await
@@ -360,10 +313,7 @@ fn renew_uuid(
 ) -> Result<CommandOutcome, CommandError> {
     check_start_preconditions(&agent.published, &agent.mysqld_slot)?;
     let file = agent.options.datadir.join("auto.cnf");
-    durable::remove_file(&file).map_err(|source| CommandError::Io {
-        operation: "remove auto.cnf",
-        source,
-    })?;
+    durable::remove_file(&file).map_err(failed_to("remove auto.cnf"))?;
     agent.volume_status.refresh(&LiveBinlog::default());
     supervisor::start_mysqld(agent, revision)?;
     Ok(CommandOutcome::Done)
@@ -377,39 +327,18 @@ fn check_start_preconditions(
     require_stopped(published, mysqld_slot)?;
     let state = published.get();
     if let Some(job) = state.job {
-        return Err(CommandError::wrong_state(format!(
-            "a {} job is in progress: {}",
-            job.kind, job.stage
-        )));
+        return Err(CommandError::job_in_progress(&job));
     }
     if state.terminating {
         return Err(CommandError::wrong_state("the Pod is being deleted"));
     }
-    match state.volume {
-        VolumeState::Data { on_disk } => match on_disk.rollback {
-            None => Ok(()),
-            Some(marker) => {
-                let message = format!(
-                    "a transaction rollback on server {} is incomplete",
-                    marker.uuid
-                );
-                Err(CommandError::wrong_state(message))
-            }
-        },
-        VolumeState::Empty | VolumeState::Partial { .. } => {
-            Err(CommandError::wrong_state("the volume contains no data"))
-        }
-        VolumeState::Unreadable { message } => Err(CommandError::wrong_state(message)),
-        VolumeState::Locked => Err(CommandError::volume_unavailable()),
+    match require_data(state.volume)?.rollback {
+        None => Ok(()),
+        Some(marker) => Err(CommandError::wrong_state(format!(
+            "a transaction rollback on server {} is incomplete",
+            marker.uuid
+        ))),
     }
-}
-
-fn resume_primary(
-    agent: &Arc<Agent>,
-    request: &CommandRequest,
-) -> Result<CommandOutcome, CommandError> {
-    access::require_not_fenced(&agent.published.get(), request.revision)?;
-    ensure_started(agent, request.revision)
 }
 
 /// The command's wire name, for logging.

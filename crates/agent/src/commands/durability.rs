@@ -4,7 +4,7 @@ use std::{fs::File, path::Path};
 
 use wire::layout;
 
-use crate::error::CommandError;
+use crate::error::{CommandError, run_blocking};
 use crate::mysqld::settings::sync_relay_log;
 use crate::operations::CommandSession;
 use crate::state::relay_log_sync::SyncedSince;
@@ -13,11 +13,7 @@ use crate::util::lock;
 /// Sets `sync_relay_log` to match the persisted level. A running receiver uses the new value from
 /// its next write.
 pub(crate) async fn apply(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
-    let record = context
-        .agent
-        .record_store
-        .get()
-        .ok_or_else(CommandError::volume_unavailable)?;
+    let record = context.agent.record_store.require()?;
     let desired = sync_relay_log(record.acknowledge);
     if lock(&context.running.state).relay.commits_unsynced {
         restore_durable_commits(context).await?;
@@ -26,7 +22,7 @@ pub(crate) async fn apply(context: &mut CommandSession<'_>) -> Result<(), Comman
         return Ok(());
     }
     let statement = format!("SET GLOBAL sync_relay_log={desired}");
-    context.session.execute(&statement).await?;
+    context.execute(&statement).await?;
     let poll_start = context.agent.mysqld_slot.begin_observation(context.running);
     let mut runtime = lock(&context.running.state);
     runtime.relay.sync_relay_log = Some(desired);
@@ -41,21 +37,19 @@ async fn restore_durable_commits(context: &mut CommandSession<'_>) -> Result<(),
         "SET GLOBAL sync_binlog=1",
         "SET GLOBAL innodb_flush_log_at_trx_commit=1",
     ] {
-        context.session.execute(statement).await?;
+        context.execute(statement).await?;
     }
     let server = context.observe().await?;
     if server.is_replica() {
         // Skipped on a primary, where it can block behind waiting commits (fact 8).
         let flush = "FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS";
-        context.session.execute(flush).await?;
+        context.execute(flush).await?;
     }
     let datadir = context.agent.options.datadir.clone();
-    let synced = tokio::task::spawn_blocking(move || sync_logs(&datadir)).await;
-    let operation = "fsync the binlogs and the relay logs";
-    synced
-        .map_err(std::io::Error::other)
-        .and_then(|synced| synced)
-        .map_err(|source| CommandError::Io { operation, source })?;
+    run_blocking("fsync the binlogs and the relay logs", move || {
+        sync_logs(&datadir)
+    })
+    .await?;
     let poll_start = context.agent.mysqld_slot.begin_observation(context.running);
     let mut runtime = lock(&context.running.state);
     runtime.relay.commits_unsynced = false;

@@ -65,7 +65,6 @@ async fn fence_running(
     }
     stop_receiver(&mut context).await?;
     context
-        .session
         .execute("SET GLOBAL rpl_semi_sync_replica_enabled=OFF")
         .await?;
     // Publish the received GTID set as of after the fence.

@@ -3,10 +3,10 @@
 
 use std::{fs, sync::Arc};
 
-use wire::{CommandOutcome, JobKind, VolumeState, backup::RESTORE_FILE};
+use wire::{CommandOutcome, JobKind, backup::RESTORE_FILE};
 
-use super::{is_job_running, require_stopped};
-use crate::error::CommandError;
+use super::{data_on, is_job_running, require_stopped};
+use crate::error::{CommandError, failed_to};
 use crate::jobs::standby;
 use crate::operations::datadir::{ensure_preinitialized_dir, install_datadir};
 use crate::state::Agent;
@@ -26,43 +26,36 @@ pub(crate) fn start_initialization(agent: &Arc<Agent>) -> Result<CommandOutcome,
         .begin(JobKind::Initialise, "initializing the data directory");
     let agent = Arc::clone(agent);
     tokio::spawn(async move {
-        let failure = initialize_datadir(&agent)
-            .await
-            .err()
-            .map(|error| error.to_string());
+        let result = initialize_datadir(&agent).await;
         agent.volume_status.refresh(&LiveBinlog::default());
-        agent.job_slot.end(failure);
+        agent.job_slot.end(result);
     });
     Ok(CommandOutcome::Started)
 }
 
 pub(crate) fn require_empty_volume(published: &PublishedState) -> Result<(), CommandError> {
-    match published.get().volume {
-        VolumeState::Empty | VolumeState::Partial { .. } => Ok(()),
-        VolumeState::Data { .. } => Err(CommandError::wrong_state(
+    match data_on(published.get().volume)? {
+        None => Ok(()),
+        Some(_) => Err(CommandError::wrong_state(
             "the volume already contains data",
         )),
-        VolumeState::Unreadable { message } => Err(CommandError::wrong_state(message)),
-        VolumeState::Locked => Err(CommandError::volume_unavailable()),
     }
 }
 
 async fn initialize_datadir(agent: &Agent) -> Result<(), CommandError> {
-    let io = |operation| move |source| CommandError::Io { operation, source };
     let restored = agent.options.restored_dir();
-    if fs::exists(&restored).map_err(io("look for restored data"))? {
+    if fs::exists(&restored).map_err(failed_to("look for restored data"))? {
         let mut preinitialized = agent.preinitialized.lock().await;
         *preinitialized = false;
         install_datadir(&agent.options, &restored)?;
         return durable::remove_directory(&agent.options.preinitialized_dir())
-            .map_err(io("remove the unused empty data directory"));
+            .map_err(failed_to("remove the unused empty data directory"));
     }
     let marker = agent.options.config_dir.join(RESTORE_FILE);
-    if fs::exists(marker).map_err(io("read the configuration"))? {
-        return Err(CommandError::Failed(
+    if fs::exists(marker).map_err(failed_to("read the configuration"))? {
+        return Err(CommandError::failed(
             "spec.restore is set, but this volume has no restored data, so it is not initialized. \
-             Delete the MySQLCluster and its PVCs, and create it again"
-                .to_owned(),
+             Delete the MySQLCluster and its PVCs, and create it again",
         ));
     }
     if agent.published.is_standby() {

@@ -19,9 +19,10 @@ pub(crate) mod shutdown;
 pub(crate) mod truncate_binlog;
 pub(crate) mod variables;
 
-use wire::{JobKind, MysqldState};
+use wire::{DataDirState, JobKind, MysqldState, VolumeState};
 
 use crate::error::CommandError;
+use crate::options::Options;
 use crate::state::mysqld_slot::MysqldSlot;
 use crate::state::published::PublishedState;
 
@@ -46,9 +47,28 @@ pub(crate) fn is_job_running(
     match published.get().job {
         None => Ok(false),
         Some(job) if job.kind == kind => Ok(true),
-        Some(job) => Err(CommandError::wrong_state(format!(
-            "a {} job is in progress: {}",
-            job.kind, job.stage
-        ))),
+        Some(job) => Err(CommandError::job_in_progress(&job)),
     }
+}
+
+fn require_own_cluster(options: &Options, cluster_uid: &str) -> Result<(), CommandError> {
+    if cluster_uid == options.cluster_uid {
+        return Ok(());
+    }
+    let message = format!("this agent belongs to cluster {}", options.cluster_uid);
+    Err(CommandError::refused(wire::RejectionReason::NotMe, message))
+}
+
+/// `None` if the volume is empty. Refused if its contents are unknown.
+fn data_on(volume: VolumeState) -> Result<Option<DataDirState>, CommandError> {
+    match volume {
+        VolumeState::Data { on_disk } => Ok(Some(on_disk)),
+        VolumeState::Empty | VolumeState::Partial { .. } => Ok(None),
+        VolumeState::Unreadable { message } => Err(CommandError::wrong_state(message)),
+        VolumeState::Locked => Err(CommandError::volume_unavailable()),
+    }
+}
+
+fn require_data(volume: VolumeState) -> Result<DataDirState, CommandError> {
+    data_on(volume)?.ok_or_else(|| CommandError::wrong_state("the volume contains no data"))
 }

@@ -5,13 +5,13 @@
 //! (fact 13).
 
 use gtid::GtidSet;
-use wire::{CommandOutcome, ReceiverState, RejectionReason, ServerState};
+use wire::{CommandOutcome, ReceiverState, ServerState};
 
 use crate::error::CommandError;
 use crate::operations::replication::{is_stopped_on_all_channels, stop_applier, stop_receiver};
 use crate::operations::{CommandSession, renew_incarnation};
 use crate::sql::accounts::is_replication_user;
-use crate::sql::session::column_text;
+use crate::sql::session::column_texts;
 
 /// Resets replication and configures semi-sync. Does not enable writes or client access.
 pub(crate) async fn promote(
@@ -70,7 +70,7 @@ pub(super) async fn reset_replication(
         )));
     }
     stop_applier(context).await?;
-    context.session.execute("RESET REPLICA ALL").await?;
+    context.execute("RESET REPLICA ALL").await?;
     Ok(())
 }
 
@@ -90,10 +90,7 @@ pub(super) async fn channel_users(
     context: &mut CommandSession<'_>,
 ) -> Result<Vec<String>, CommandError> {
     let channels = context.session.query("SHOW REPLICA STATUS").await?;
-    let accounts = channels
-        .iter()
-        .filter_map(|row| column_text(row, "Source_User"));
-    Ok(accounts.collect())
+    Ok(column_texts(&channels, "Source_User"))
 }
 
 /// Sets the required acknowledgements. Zero disables semi-sync.
@@ -104,14 +101,12 @@ pub(crate) async fn set_semi_sync(
     let _guard = context.running.semi_sync_lock.lock().await;
     if k == 0 {
         context
-            .session
             .execute("SET GLOBAL rpl_semi_sync_source_enabled=OFF")
             .await?;
     } else {
         let count = format!("SET GLOBAL rpl_semi_sync_source_wait_for_replica_count={k}");
-        context.session.execute(&count).await?;
+        context.execute(&count).await?;
         context
-            .session
             .execute("SET GLOBAL rpl_semi_sync_source_enabled=ON")
             .await?;
     }
@@ -120,11 +115,8 @@ pub(crate) async fn set_semi_sync(
     if is_applied {
         return Ok(CommandOutcome::Done);
     }
-    Err(CommandError::refused(
-        RejectionReason::WrongState,
-        format!(
-            "failed to set required semi-sync acknowledgements to {k} (enabled: {}, current: {})",
-            server.semi_sync.enabled, server.semi_sync.k
-        ),
-    ))
+    Err(CommandError::wrong_state(format!(
+        "failed to set required semi-sync acknowledgements to {k} (enabled: {}, current: {})",
+        server.semi_sync.enabled, server.semi_sync.k
+    )))
 }

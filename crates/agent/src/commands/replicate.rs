@@ -8,10 +8,7 @@ use std::time::Duration;
 
 use gtid::{GtidSet, Uuid};
 use tokio::time::{Instant, sleep};
-use wire::{
-    CommandOutcome, MysqlEndpoint, ReceiverState, RejectionReason, ReplicationStatus, ServerState,
-    layout,
-};
+use wire::{CommandOutcome, MysqlEndpoint, ReceiverState, RejectionReason, ServerState, layout};
 
 use super::promote::{channel_users, has_in_cluster_source, reset_replication};
 use crate::error::CommandError;
@@ -20,7 +17,7 @@ use crate::operations::{CommandSession, renew_incarnation};
 use crate::options::Options;
 use crate::sql::accounts::own_replication_user;
 use crate::sql::quote;
-use crate::sql::session::column_text;
+use crate::sql::session::first_text;
 
 /// How long to wait for the receiver to connect. A timeout is not an error: the published state
 /// shows the result.
@@ -69,7 +66,6 @@ pub(crate) async fn start_replication(
     if server.replication.is_some() {
         stop_receiver(context).await?;
         context
-            .session
             .execute("SET GLOBAL rpl_semi_sync_replica_enabled=OFF")
             .await?;
         // Check again now that the receiver is stopped.
@@ -86,15 +82,12 @@ pub(crate) async fn start_replication(
         }
     } else {
         context
-            .session
             .execute("SET GLOBAL rpl_semi_sync_replica_enabled=OFF")
             .await?;
         let change = change_source_statement(&context.agent.options, source);
-        context
-            .session
-            .execute(&format!("{change}, SOURCE_AUTO_POSITION=1"))
-            .await?;
-        context.session.execute("START REPLICA").await?;
+        let statement = format!("{change}, SOURCE_AUTO_POSITION=1");
+        context.execute(&statement).await?;
+        context.execute("START REPLICA").await?;
     }
     wait_for_receiver(context, source).await
 }
@@ -106,12 +99,10 @@ pub(super) async fn start_thread(
     thread: &'static str,
 ) -> Result<(), CommandError> {
     let channels = context.session.query("SHOW REPLICA STATUS").await?;
-    let channel = channels
-        .first()
-        .and_then(|row| column_text(row, "Channel_Name"));
+    let channel = first_text(&channels, "Channel_Name");
     let channel = quote::literal(&channel.unwrap_or_default());
     let statement = format!("START REPLICA {thread} FOR CHANNEL {channel}");
-    Ok(context.session.execute(&statement).await?)
+    Ok(context.execute(&statement).await?)
 }
 
 /// Becoming a replica disables source-side semi-sync, which would report success for any commit
@@ -149,22 +140,13 @@ fn is_only_applier_stopped(server: &ServerState, source: &MysqlEndpoint) -> bool
 }
 
 fn is_async_replica_of(server: &ServerState, source: &MysqlEndpoint) -> bool {
-    let Some(replication) = &server.replication else {
-        return false;
-    };
-    let ReplicationStatus {
-        source: uuid,
-        host,
-        receiver,
-        applier,
-        semi_sync_enabled,
-        ..
-    } = replication;
-    *uuid == Some(source.uuid)
-        && *host == source.host
-        && *receiver == ReceiverState::Yes
-        && *applier
-        && !semi_sync_enabled
+    server.replication.as_ref().is_some_and(|replication| {
+        replication.source == Some(source.uuid)
+            && replication.host == source.host
+            && replication.receiver == ReceiverState::Yes
+            && replication.applier
+            && !replication.semi_sync_enabled
+    })
 }
 
 /// Whether `source` is configured, running or not. Its UUID is unknown until the first connection
@@ -201,10 +183,7 @@ async fn change_source(
         None => GtidSet::default(),
     };
     let change = change_source_statement(&context.agent.options, source);
-    let changed = context
-        .session
-        .execute(&format!("{change} FOR CHANNEL ''"))
-        .await;
+    let changed = context.execute(&format!("{change} FOR CHANNEL ''")).await;
     verify_relay_logs_kept(context, &unapplied).await?;
     changed?;
     start_thread(context, "IO_THREAD").await?;
@@ -265,8 +244,8 @@ async fn wait_for_receiver(
     loop {
         let server = context.observe().await?;
         let Some(replication) = server.replication else {
-            return Err(CommandError::Failed(
-                "no source is configured after CHANGE REPLICATION SOURCE".to_owned(),
+            return Err(CommandError::failed(
+                "no source is configured after CHANGE REPLICATION SOURCE",
             ));
         };
         match (replication.receiver, replication.source) {
@@ -324,7 +303,6 @@ pub(crate) async fn enable_acknowledgements(
         return Ok(CommandOutcome::Done);
     }
     context
-        .session
         .execute("SET GLOBAL rpl_semi_sync_replica_enabled=ON")
         .await?;
     stop_receiver(context).await?;

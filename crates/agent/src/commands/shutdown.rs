@@ -12,7 +12,7 @@ use wire::{
 use super::{access, fence, promote};
 use crate::error::CommandError;
 use crate::operations::CommandSession;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError, first_text};
 use crate::state::Agent;
 use crate::state::mysqld_slot::MysqldSlot;
 use crate::state::running::RunningMysqld;
@@ -128,7 +128,7 @@ async fn wait_for_archiver(session: &mut Session) -> Result<(), SqlError> {
     let deadline = Instant::now() + ARCHIVER_TIMEOUT;
     while Instant::now() < deadline {
         let rows = session.query(&query).await?;
-        let has_all = rows.first().and_then(|row| column_text(row, "has_all"));
+        let has_all = first_text(&rows, "has_all");
         if has_all.as_deref() != Some("0") {
             return Ok(());
         }

@@ -9,10 +9,9 @@ use std::sync::Arc;
 use gtid::GtidSet;
 use wire::{
     CommandOutcome, DataDirState, RecordRevision, RejectionReason, RollbackMarker, RollbackMethod,
-    VolumeState,
 };
 
-use super::require_stopped;
+use super::{require_data, require_stopped};
 use crate::error::CommandError;
 use crate::jobs::supervisor;
 use crate::operations::renew_incarnation;
@@ -36,24 +35,14 @@ pub(crate) async fn truncate_and_start(
     kept: &GtidSet,
 ) -> Result<CommandOutcome, CommandError> {
     let state = agent.published.get();
-    let on_disk = match state.volume {
-        VolumeState::Data { on_disk } => on_disk,
-        VolumeState::Empty | VolumeState::Partial { .. } => {
-            return Err(CommandError::wrong_state("the volume contains no data"));
-        }
-        VolumeState::Unreadable { message } => return Err(CommandError::wrong_state(message)),
-        VolumeState::Locked => return Err(CommandError::volume_unavailable()),
-    };
+    let on_disk = require_data(state.volume)?;
     if agent.mysqld_slot.running().is_some() && on_disk.rollback.is_some() {
         // A previous attempt of this command has already started mysqld.
         return Ok(CommandOutcome::Started);
     }
     require_stopped(&agent.published, &agent.mysqld_slot)?;
     if let Some(job) = state.job {
-        return Err(CommandError::wrong_state(format!(
-            "a {} job is in progress: {}",
-            job.kind, job.stage
-        )));
+        return Err(CommandError::job_in_progress(&job));
     }
     if state.terminating {
         return Err(CommandError::wrong_state("the Pod is being deleted"));
@@ -74,9 +63,7 @@ pub(crate) async fn truncate_and_start(
         }
         outcome
     });
-    outcome
-        .await
-        .map_err(|error| CommandError::Failed(error.to_string()))?
+    outcome.await.map_err(CommandError::failed)?
 }
 
 /// Runs the steps that precede startup. Returns `false` if there is nothing to roll back.

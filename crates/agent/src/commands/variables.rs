@@ -7,7 +7,7 @@ use crate::mysqld::settings::is_dynamic;
 use crate::operations::CommandSession;
 use crate::operations::drift::{Setting, desired_variables, find_drift};
 use crate::operations::replication::stop_applier;
-use crate::sql::session::column_text;
+use crate::sql::session::first_text;
 use crate::util::lock;
 
 /// Validates all names, then reverts the variables.
@@ -15,11 +15,7 @@ pub(crate) async fn revert_variables(
     context: &mut CommandSession<'_>,
     settings: &[String],
 ) -> Result<CommandOutcome, CommandError> {
-    let record = context
-        .agent
-        .record_store
-        .get()
-        .ok_or_else(CommandError::volume_unavailable)?;
+    let record = context.agent.record_store.require()?;
     let forced = desired_variables(context.running, record.acknowledge);
     let mut desired = settings
         .iter()
@@ -64,21 +60,15 @@ async fn set_variable(
     value: &str,
 ) -> Result<(), CommandError> {
     // `persisted_globals_load` is off, but a manually started mysqld would load the value.
-    context
-        .session
-        .execute(&format!("RESET PERSIST IF EXISTS {name}"))
-        .await?;
+    let statement = format!("RESET PERSIST IF EXISTS {name}");
+    context.execute(&statement).await?;
     match name {
         "gtid_mode" => enable_gtid_mode(context).await,
         "binlog_format" | "replica_preserve_commit_order" => {
             set_with_applier_stopped(context, name, value).await
         }
-        "init_replica" => Ok(context
-            .session
-            .execute("SET GLOBAL init_replica=''")
-            .await?),
+        "init_replica" => Ok(context.execute("SET GLOBAL init_replica=''").await?),
         _ => Ok(context
-            .session
             .execute(&format!("SET GLOBAL {name}={value}"))
             .await?),
     }
@@ -87,19 +77,14 @@ async fn set_variable(
 /// MySQL only allows `gtid_mode` to change one step at a time.
 async fn enable_gtid_mode(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
     const STEPS: [&str; 4] = ["OFF", "OFF_PERMISSIVE", "ON_PERMISSIVE", "ON"];
-    let rows = context
-        .session
-        .query("SELECT @@global.gtid_mode AS mode")
-        .await?;
-    let mode = rows.first().and_then(|row| column_text(row, "mode"));
+    let query = "SELECT @@global.gtid_mode AS mode";
+    let mode = first_text(&context.session.query(query).await?, "mode");
     let later = STEPS
         .iter()
         .skip_while(|step| Some(**step) != mode.as_deref());
     for step in later.skip(1) {
-        context
-            .session
-            .execute(&format!("SET GLOBAL gtid_mode={step}"))
-            .await?;
+        let statement = format!("SET GLOBAL gtid_mode={step}");
+        context.execute(&statement).await?;
     }
     Ok(())
 }
@@ -116,13 +101,9 @@ async fn set_with_applier_stopped(
     if was_running {
         stop_applier(context).await?;
     }
-    let set = context
-        .session
-        .execute(&format!("SET GLOBAL {name}={value}"))
-        .await;
+    let set = context.execute(&format!("SET GLOBAL {name}={value}")).await;
     if was_running {
         context
-            .session
             .execute("START REPLICA SQL_THREAD FOR CHANNEL ''")
             .await?;
     }

@@ -16,9 +16,9 @@ use gtid::{Gtid, GtidSet};
 use tokio::time::sleep;
 use wire::{MysqldState, layout};
 
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::sql::empty_transaction;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError, column_text, first_text};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
@@ -137,10 +137,7 @@ impl Monitor<'_> {
         let found = scan
             .await
             .unwrap_or_else(|error| Err(error.into()))
-            .map_err(|source| CommandError::Io {
-                operation: "scan the relay logs",
-                source,
-            })?;
+            .map_err(failed_to("scan the relay logs"))?;
         if !found.iter().any(|gtid| failure.gtids.contains_gtid(gtid)) {
             return Ok(false);
         }
@@ -185,11 +182,7 @@ struct ApplierFailure {
 
 async fn read_applier_failure(session: &mut Session) -> Result<Option<ApplierFailure>, SqlError> {
     let rows = session.query("SHOW REPLICA STATUS").await?;
-    let column = |name| {
-        rows.first()
-            .and_then(|row| column_text(row, name))
-            .unwrap_or_default()
-    };
+    let column = |name| first_text(&rows, name).unwrap_or_default();
     if column("Replica_SQL_Running") != "No" || column("Last_SQL_Errno") == "0" {
         return Ok(None);
     }

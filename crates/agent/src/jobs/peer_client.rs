@@ -45,15 +45,6 @@ pub(crate) enum PeerRequestError {
     Timeout,
 }
 
-pub(crate) async fn fetch_peer_status(
-    options: &Options,
-    member: &TopologyMember,
-) -> Result<PeerReport, PeerRequestError> {
-    request_peer_status(options, member)
-        .await
-        .map(peer_from_wire)
-}
-
 pub(crate) async fn request_peer_status(
     options: &Options,
     member: &TopologyMember,
@@ -106,7 +97,7 @@ async fn send_status_request(
     Ok(http1::json(response)?)
 }
 
-fn peer_from_wire(status: PeerStatus) -> PeerReport {
+pub(crate) fn peer_from_wire(status: PeerStatus) -> PeerReport {
     PeerReport {
         incarnation: status.incarnation,
         seen_version: Version(status.highest_revision.version),

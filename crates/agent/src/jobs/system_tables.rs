@@ -9,7 +9,7 @@ use server::{
 };
 use tokio::time::timeout;
 
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::mysqld::child::ProcessManager;
 use crate::mysqld::config_validation::{missing_libraries, query_names};
 use crate::mysqld::my_cnf;
@@ -162,10 +162,7 @@ pub(crate) async fn complete_temporary(
     children: &ProcessManager,
     login: &Login,
 ) -> Result<(), CommandError> {
-    let file = my_cnf::read_selected(options).map_err(|source| CommandError::Io {
-        operation: "read my.cnf",
-        source,
-    })?;
+    let file = my_cnf::read_selected(options).map_err(failed_to("read my.cnf"))?;
     let loaded = async {
         let script = convert_zoneinfo(options, children).await?;
         Ok::<_, Failure>(insert_time_zones(login, &time_zones::statements(&script)?).await?)

@@ -30,7 +30,7 @@ use crate::util::lock;
 use crate::volume::durable;
 
 /// The exit code or terminating signal of a child process.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct ChildExitStatus {
     pub(crate) code: Option<i32>,
     pub(crate) signal: Option<i32>,
@@ -126,21 +126,9 @@ impl ProcessManager {
 fn reap_all(waiters: &ExitWaiters) {
     let mut waiters = lock(waiters);
     loop {
-        let (pid, exit_status) = match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
-            Ok(WaitStatus::Exited(pid, code)) => (
-                pid,
-                ChildExitStatus {
-                    code: Some(code),
-                    signal: None,
-                },
-            ),
-            Ok(WaitStatus::Signaled(pid, signal, _)) => (
-                pid,
-                ChildExitStatus {
-                    code: None,
-                    signal: Some(signal as i32),
-                },
-            ),
+        let (pid, code, signal) = match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
+            Ok(WaitStatus::Exited(pid, code)) => (pid, Some(code), None),
+            Ok(WaitStatus::Signaled(pid, signal, _)) => (pid, None, Some(signal as i32)),
             Ok(WaitStatus::StillAlive) | Err(Errno::ECHILD) => return,
             Ok(_) | Err(Errno::EINTR) => continue,
             Err(error) => {
@@ -149,7 +137,7 @@ fn reap_all(waiters: &ExitWaiters) {
             }
         };
         if let Some(waiter) = waiters.remove(&pid.as_raw()) {
-            let _no_receiver = waiter.send(Some(exit_status));
+            let _no_receiver = waiter.send(Some(ChildExitStatus { code, signal }));
         }
     }
 }
@@ -168,15 +156,9 @@ impl ChildProcess {
     pub(crate) async fn wait(&self) -> ChildExitStatus {
         let mut exit_status = self.exit_status.clone();
         match exit_status.wait_for(Option::is_some).await {
-            Ok(value) => value.unwrap_or(ChildExitStatus {
-                code: None,
-                signal: None,
-            }),
+            Ok(value) => value.unwrap_or_default(),
             // The reaper has stopped because the agent is exiting.
-            Err(_) => ChildExitStatus {
-                code: None,
-                signal: None,
-            },
+            Err(_) => ChildExitStatus::default(),
         }
     }
 

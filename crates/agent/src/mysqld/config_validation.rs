@@ -9,10 +9,10 @@ use wire::{ConfigValidationResponse, variables::parse_size};
 
 use super::child::ProcessManager;
 use super::settings;
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::options::Options;
 use crate::sql::quote;
-use crate::sql::session::{Login, Session, SqlError, column_text};
+use crate::sql::session::{Login, Session, SqlError, column_text, column_texts, first_text};
 
 const VALIDATION_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -62,17 +62,15 @@ pub(crate) async fn run_validation(
         .chain(file.plugin_libraries())
         .map(str::to_ascii_lowercase)
         .collect();
-    let io = |operation| move |source| CommandError::Io { operation, source };
     let path = options.run_dir.join("trial.cnf");
-    fs::write(&path, file.render(&plugins)).map_err(io("write the configuration to validate"))?;
+    fs::write(&path, file.render(&plugins))
+        .map_err(failed_to("write the configuration to validate"))?;
     let child = children
         .spawn(&mut settings::validate_config_command(options, &path))
-        .map_err(io("start mysqld --validate-config"))?;
+        .map_err(failed_to("start mysqld --validate-config"))?;
     let Ok(exit_status) = timeout(VALIDATION_TIMEOUT, child.wait()).await else {
         child.kill().await;
-        return Err(CommandError::Failed(
-            "mysqld --validate-config timed out".to_owned(),
-        ));
+        return Err(CommandError::failed("mysqld --validate-config timed out"));
     };
     child.log.read_to_end().await;
     // An invalid value for a `loose_` plugin option logs an error, but mysqld exits with 0.
@@ -139,7 +137,7 @@ async fn check_immutable_setting(
     value: &str,
 ) -> Result<Option<String>, SqlError> {
     let initial = session.query(&format!("SELECT @@{name} AS value")).await?;
-    let initial = initial.first().and_then(|row| column_text(row, "value"));
+    let initial = first_text(&initial, "value");
     let mismatch = initial.filter(|it| it.to_ascii_lowercase() != normalize_size(value));
     Ok(mismatch.map(|initial| {
         format!(
@@ -209,8 +207,5 @@ pub(crate) async fn query_names(
     query: &str,
 ) -> Result<Vec<String>, SqlError> {
     let rows = session.query(query).await?;
-    Ok(rows
-        .iter()
-        .filter_map(|row| column_text(row, "name"))
-        .collect())
+    Ok(column_texts(&rows, "name"))
 }

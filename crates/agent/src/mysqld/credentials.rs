@@ -5,7 +5,7 @@ use std::{fs, path::Path, time::Duration};
 use mysql_async::{Conn, OptsBuilder, prelude::Queryable};
 use tokio::time::timeout;
 
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::options::Options;
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -54,10 +54,7 @@ impl Credentials {
         let read = |file| {
             fs::read_to_string(directory.join(file))
                 .map(|text| text.trim_end_matches('\n').to_owned())
-                .map_err(|source| CommandError::Io {
-                    operation: "read the application credentials",
-                    source,
-                })
+                .map_err(failed_to("read the application credentials"))
         };
         Ok(Self {
             user: read("user")?,
@@ -69,19 +66,14 @@ impl Credentials {
     /// Renders a `mysql` client option file that connects through `socket`. In an image without
     /// locales, the client would otherwise choose latin1 and store UTF-8 input double-encoded.
     pub(crate) fn client_options(&self, socket: &Path) -> String {
-        let Self {
-            user,
-            password,
-            database,
-        } = self;
         let client = format!(
             "[client]\nprotocol=SOCKET\nsocket={}\nuser={}\npassword={}\n\
              default-character-set=utf8mb4\n",
             quote_option_value(&socket.to_string_lossy()),
-            quote_option_value(user),
-            quote_option_value(password),
+            quote_option_value(&self.user),
+            quote_option_value(&self.password),
         );
-        match database.as_str() {
+        match self.database.as_str() {
             "" => client,
             database => format!(
                 "{client}[mysql]\ndatabase={}\n",

@@ -69,10 +69,10 @@ pub(crate) fn write(path: &Path, statements: &[String]) -> io::Result<()> {
 
 /// Replaces a file with one that has mode 0600.
 pub(crate) fn write_secret(path: &Path, text: &str) -> io::Result<()> {
-    match fs::remove_file(path) {
-        Ok(()) => {}
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-        Err(error) => return Err(error),
+    if let Err(error) = fs::remove_file(path)
+        && error.kind() != io::ErrorKind::NotFound
+    {
+        return Err(error);
     }
     let mut file = OpenOptions::new()
         .write(true)

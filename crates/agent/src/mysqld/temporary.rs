@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use super::child::{ChildExitStatus, ChildProcess};
 use super::{init_file, settings};
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::mysqld::child::ProcessManager;
 use crate::options::Options;
 use crate::sql::accounts::{AGENT_USER, generate_password};
@@ -31,7 +31,6 @@ impl TemporaryServer {
         children: &ProcessManager,
         arguments: &[String],
     ) -> Result<Self, CommandError> {
-        let io = |operation| move |source| CommandError::Io { operation, source };
         let login = Login {
             socket: options.run_dir.join("recipient.sock"),
             user: AGENT_USER.to_owned(),
@@ -42,11 +41,11 @@ impl TemporaryServer {
             &file,
             &init_file::account_statements(&[], &login.password, &[]),
         )
-        .map_err(io("write the init file"))?;
+        .map_err(failed_to("write the init file"))?;
         let mut command = settings::recipient_command(options, &login.socket, &file);
         let child = children
             .spawn_server(&login.socket, command.args(arguments))
-            .map_err(io("start a temporary server"))?;
+            .map_err(failed_to("start a temporary server"))?;
         Ok(Self { child, login })
     }
 
@@ -66,10 +65,7 @@ impl TemporaryServer {
             () = sleep(START_TIMEOUT) => return Err(SqlError::LoginTimeout.into()),
         };
         let removed = durable::remove_file(&self.login.socket.with_extension("sql"));
-        removed.map_err(|source| CommandError::Io {
-            operation: "remove the init file",
-            source,
-        })?;
+        removed.map_err(failed_to("remove the init file"))?;
         Ok(session)
     }
 

@@ -9,7 +9,7 @@ use std::{path::PathBuf, time::Duration};
 use gtid::GtidSet;
 use tokio::time::sleep;
 
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::mysqld::settings::set_global;
 use crate::mysqld::temporary::TemporaryServer;
 use crate::operations::datadir::{ensure_preinitialized_dir, install_datadir};
@@ -52,9 +52,8 @@ pub(crate) async fn clone_and_install(agent: &Agent, donor: &Donor) -> Result<()
     // The recipient modifies the directory, so it cannot be reused even if the clone fails.
     let mut preinitialized = agent.preinitialized.lock().await;
     *preinitialized = false;
-    let io = |operation| move |source| CommandError::Io { operation, source };
     let incoming = agent.options.clone_staging_dir();
-    durable::remove_directory(&incoming).map_err(io("remove an incomplete clone"))?;
+    durable::remove_directory(&incoming).map_err(failed_to("remove an incomplete clone"))?;
     agent
         .job_slot
         .set_stage("starting the clone recipient", None);
@@ -80,7 +79,7 @@ pub(crate) async fn clone_and_install(agent: &Agent, donor: &Donor) -> Result<()
     })?;
     install_datadir(&agent.options, &incoming)?;
     durable::remove_directory(&agent.options.preinitialized_dir())
-        .map_err(io("remove the clone recipient's data directory"))
+        .map_err(failed_to("remove the clone recipient's data directory"))
 }
 
 /// The donor's values of variables that `CLONE` requires to be equal on the recipient.
@@ -165,7 +164,7 @@ async fn watch_progress(job_slot: &JobSlot, session: &mut Session) -> CommandErr
             before = now;
             last_progress = tokio::time::Instant::now();
         } else if last_progress.elapsed() > STALL_TIMEOUT {
-            return CommandError::Failed("the clone stopped making progress".to_owned());
+            return CommandError::failed("the clone stopped making progress");
         }
     }
 }

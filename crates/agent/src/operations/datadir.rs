@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::mysqld::{my_cnf, settings};
 use crate::options::Options;
 use crate::state::Agent;
@@ -15,40 +15,40 @@ pub(crate) fn install_datadir(
     options: &Options,
     from: &std::path::Path,
 ) -> Result<(), CommandError> {
-    let io = |operation| move |source| CommandError::Io { operation, source };
-    write_new_server_uuid(from).map_err(io("write auto.cnf"))?;
-    durable::sync_tree(from).map_err(io("fsync the new data directory"))?;
+    write_new_server_uuid(from).map_err(failed_to("write auto.cnf"))?;
+    durable::sync_tree(from).map_err(failed_to("fsync the new data directory"))?;
     // The image or a user may have created an empty directory there.
     match fs::remove_dir(&options.datadir) {
         Ok(()) => {}
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
-        Err(source) => return Err(io("remove the empty data directory")(source)),
+        Err(source) => return Err(failed_to("remove the empty data directory")(source)),
     }
-    durable::rename(from, &options.datadir).map_err(io("rename the new data directory"))
+    durable::rename(from, &options.datadir).map_err(failed_to("rename the new data directory"))
 }
 
 /// Creates the pre-initialized directory if needed. This takes seconds and every empty volume needs
 /// one. It holds no user data, so it can be created without waiting for a command.
 pub(crate) async fn ensure_preinitialized_dir(agent: &Agent) -> Result<(), CommandError> {
     let mut preinitialized = agent.preinitialized.lock().await;
-    let io = |operation| move |source| CommandError::Io { operation, source };
     let path = agent.options.temporary_cnf_path();
-    let inherited = my_cnf::read_selected(&agent.options).map_err(io("read my.cnf"))?;
+    let inherited = my_cnf::read_selected(&agent.options).map_err(failed_to("read my.cnf"))?;
     let text = server::temporary::render(&inherited);
     if *preinitialized && fs::read_to_string(&path).is_ok_and(|used| used == text) {
         return Ok(());
     }
     *preinitialized = false;
-    fs::write(path, text).map_err(io("write the option file for initialization"))?;
+    fs::write(path, text).map_err(failed_to("write the option file for initialization"))?;
     let directory = agent.options.preinitialized_dir();
-    durable::remove_directory(&directory).map_err(io("remove an incomplete data directory"))?;
-    fs::create_dir_all(&agent.options.agent_dir).map_err(io("create the agent directory"))?;
+    durable::remove_directory(&directory)
+        .map_err(failed_to("remove an incomplete data directory"))?;
+    fs::create_dir_all(&agent.options.agent_dir)
+        .map_err(failed_to("create the agent directory"))?;
     let started = std::time::Instant::now();
     let mut command = settings::initialize_command(&agent.options, &directory);
     let child = agent
         .children
         .spawn(&mut command)
-        .map_err(io("start mysqld --initialize-insecure"))?;
+        .map_err(failed_to("start mysqld --initialize-insecure"))?;
     let exit_status = child.wait().await;
     if exit_status.code != Some(0) {
         child.log.read_to_end().await;

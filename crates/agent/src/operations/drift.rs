@@ -37,21 +37,14 @@ pub(crate) async fn find_drift(
     let Some(row) = rows.first() else {
         return Ok(Vec::new());
     };
-    Ok(forced
-        .iter()
-        .map(|(name, want)| {
-            (
-                name,
-                want,
-                column_text(row, name).unwrap_or_else(|| "NULL".to_owned()),
-            )
-        })
-        .filter(|(_, want, have)| *want != have)
-        .map(|(name, want, have)| SettingDrift {
+    let drift = forced.iter().filter_map(|(name, want)| {
+        let have = column_text(row, name).unwrap_or_else(|| "NULL".to_owned());
+        (*want != have).then(|| SettingDrift {
             name: (*name).to_owned(),
             want: want.clone(),
             have,
             restart: !is_dynamic(name),
         })
-        .collect())
+    });
+    Ok(drift.collect())
 }

@@ -53,8 +53,5 @@ async fn recheck_missing_gtids(
     let actual = observe::received_gtids(session, query_timeout).await?;
     record_store
         .record_loss_if_missing(expected, &actual)
-        .map_err(|error| SqlError::UnexpectedResult {
-            statement: "renew incarnation".to_owned(),
-            detail: error.to_string(),
-        })
+        .map_err(|error| SqlError::unexpected("renew incarnation", error))
 }

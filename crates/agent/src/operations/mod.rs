@@ -12,7 +12,7 @@ use std::sync::Arc;
 use tokio::sync::MutexGuard;
 use wire::{MysqldState, RecordRevision, ServerState};
 
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::sql::observe::{QueryTimeout, observe};
 use crate::sql::session::{Session, SqlError};
 use crate::state::Agent;
@@ -26,10 +26,7 @@ use crate::util::lock;
 pub(crate) fn renew_incarnation(record_store: &RecordStore) -> Result<(), CommandError> {
     record_store
         .renew_incarnation()
-        .map_err(|source| CommandError::Io {
-            operation: "renew the incarnation",
-            source,
-        })
+        .map_err(failed_to("renew the incarnation"))
 }
 
 /// Exclusive use of the command connection to a running mysqld.
@@ -62,14 +59,15 @@ impl<'a> CommandSession<'a> {
         running: &'a RunningMysqld,
     ) -> Result<Self, CommandError> {
         let context = Self::acquire(agent, running).await?;
-        let record = agent
-            .record_store
-            .get()
-            .ok_or_else(CommandError::volume_unavailable)?;
+        let record = agent.record_store.require()?;
         if revision.version < record.seen.version {
             return Err(CommandError::superseded(record.seen.version));
         }
         Ok(context)
+    }
+
+    pub(crate) async fn execute(&mut self, statement: &str) -> Result<(), SqlError> {
+        self.session.execute(statement).await
     }
 
     /// Queries mysqld and publishes its state.

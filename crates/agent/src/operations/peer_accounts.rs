@@ -7,7 +7,7 @@ use super::CommandSession;
 use crate::error::CommandError;
 use crate::options::Options;
 use crate::sql::accounts;
-use crate::sql::session::{Session, SqlError};
+use crate::sql::session::{Session, SqlError, first_text};
 use crate::state::record_store::RecordStore;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
@@ -21,11 +21,7 @@ pub(crate) async fn apply(context: &mut CommandSession<'_>) -> Result<(), Comman
     // Stop reporting the unlocked accounts before reading the list, so that no state published
     // under a newer version describes accounts that are being changed.
     let unlocked = lock(&context.running.state).peers.take();
-    let record = context
-        .agent
-        .record_store
-        .get()
-        .ok_or_else(CommandError::volume_unavailable)?;
+    let record = context.agent.record_store.require()?;
     if unlocked.as_ref() == Some(&record.peers) {
         lock(&context.running.state).peers = unlocked;
         return Ok(());
@@ -40,11 +36,7 @@ pub(crate) async fn restore(
     local_accounts: &[String],
 ) -> Result<(), CommandError> {
     lock(&context.running.state).peers = None;
-    let record = context
-        .agent
-        .record_store
-        .get()
-        .ok_or_else(CommandError::volume_unavailable)?;
+    let record = context.agent.record_store.require()?;
     let reload = accounts::reload_statements(&context.agent.replication_accounts(&record.peers));
     write_accounts(
         context,
@@ -62,36 +54,22 @@ async fn write_accounts(
     let accounts = context.agent.replication_accounts(&peers);
     let server = context.observe().await?;
     allow_account_changes(context.running, &mut context.session).await?;
-    let variable = context
-        .session
-        .query("SELECT @@global.super_read_only AS fenced")
-        .await?;
-    let fenced = variable
-        .first()
-        .and_then(|row| crate::sql::session::column_text(row, "fenced"));
+    let query = "SELECT @@global.super_read_only AS fenced";
+    let fenced = first_text(&context.session.query(query).await?, "fenced");
     if fenced.as_deref() == Some("0") {
         update_accounts(context, preparation, &accounts).await?;
     } else {
         // Disabling `super_read_only` restarts the event scheduler, and `read_only` does not stop
         // an event with a privileged definer from writing an errant transaction.
-        let has_events = !context
-            .session
-            .query(RUNNABLE_EVENTS_QUERY)
-            .await?
-            .is_empty();
+        let events = context.session.query(RUNNABLE_EVENTS_QUERY).await?;
+        let has_events = !events.is_empty();
         if has_events {
-            context
-                .session
-                .execute("SET GLOBAL event_scheduler=OFF")
-                .await?;
+            context.execute("SET GLOBAL event_scheduler=OFF").await?;
         }
         let updated =
             update_accounts_while_read_only(context, server.offline, preparation, &accounts).await;
         if has_events {
-            context
-                .session
-                .execute("SET GLOBAL event_scheduler=ON")
-                .await?;
+            context.execute("SET GLOBAL event_scheduler=ON").await?;
         }
         updated?;
     }
@@ -110,24 +88,15 @@ async fn update_accounts_while_read_only(
     accounts: &[accounts::ReplicationAccount],
 ) -> Result<(), CommandError> {
     if !offline {
-        context
-            .session
-            .execute("SET GLOBAL offline_mode=ON")
-            .await?;
+        context.execute("SET GLOBAL offline_mode=ON").await?;
     }
     let update = async {
-        context.session.execute("SET GLOBAL read_only=ON").await?;
-        context
-            .session
-            .execute("SET GLOBAL super_read_only=OFF")
-            .await?;
+        context.execute("SET GLOBAL read_only=ON").await?;
+        context.execute("SET GLOBAL super_read_only=OFF").await?;
         update_accounts(context, preparation, accounts).await
     };
     let done = update.await;
-    let restored = context
-        .session
-        .execute("SET GLOBAL super_read_only=ON")
-        .await;
+    let restored = context.execute("SET GLOBAL super_read_only=ON").await;
     if let Err(error) = restored {
         // A restart restores `super_read_only`.
         tracing::error!(%error, "failed to restore super_read_only; killing mysqld");
@@ -135,10 +104,7 @@ async fn update_accounts_while_read_only(
         return Err(CommandError::Sql(error));
     }
     if !offline {
-        context
-            .session
-            .execute("SET GLOBAL offline_mode=OFF")
-            .await?;
+        context.execute("SET GLOBAL offline_mode=OFF").await?;
     }
     Ok(done?)
 }
@@ -147,7 +113,7 @@ async fn update_accounts(
     context: &mut CommandSession<'_>,
     preparation: &[String],
     peers: &[accounts::ReplicationAccount],
-) -> Result<(), crate::sql::session::SqlError> {
+) -> Result<(), SqlError> {
     let agent = context.agent;
     let is_obsolete = |user: &str| is_obsolete_account(&agent.options, &agent.record_store, user);
     accounts::reconcile_accounts(&mut context.session, preparation, peers, is_obsolete).await

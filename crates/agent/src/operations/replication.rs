@@ -31,8 +31,8 @@ pub(crate) async fn stop_receiver(context: &mut CommandSession<'_>) -> Result<()
             return Ok(());
         }
         if Instant::now() >= deadline {
-            return Err(CommandError::Failed(
-                "the replication receiver did not stop".to_owned(),
+            return Err(CommandError::failed(
+                "the replication receiver did not stop",
             ));
         }
         sleep(POLL_INTERVAL).await;
@@ -48,9 +48,7 @@ pub(crate) async fn stop_applier(context: &mut CommandSession<'_>) -> Result<(),
             return Ok(());
         }
         if Instant::now() >= deadline {
-            return Err(CommandError::Failed(
-                "the replication applier did not stop".to_owned(),
-            ));
+            return Err(CommandError::failed("the replication applier did not stop"));
         }
         let threads = context.session.query(COORDINATOR_QUERY).await?;
         for id in threads.iter().filter_map(|row| column_text(row, "id")) {

@@ -93,21 +93,14 @@ pub(crate) async fn run(options: Options, level: logs::LogLevelHandle) -> Result
     let serving = serve(&agent, api_listener, probes);
     tokio::pin!(serving);
     tokio::select! {
-        never = &mut serving => return Err(into_error(never)),
+        Err(error) = &mut serving => return Err(error),
         _ = terminations.recv() => {}
         _ = interrupts.recv() => {}
     }
     // Keep serving commands so that the operator can perform a switchover.
     tokio::select! {
-        never = &mut serving => Err(into_error(never)),
+        Err(error) = &mut serving => Err(error),
         () = terminate(&agent) => Ok(()),
-    }
-}
-
-fn into_error(serving: Result<Infallible, RunError>) -> RunError {
-    match serving {
-        Ok(never) => match never {},
-        Err(error) => error,
     }
 }
 

@@ -8,6 +8,7 @@ use sha2::{Digest, Sha256};
 use super::quote;
 use super::session::{Session, SqlError, column_text};
 use crate::options::Options;
+use crate::sql::session::{column_texts, first_text};
 use crate::tls::certificate::SubjectPattern;
 
 /// The agent's own account.
@@ -138,16 +139,11 @@ pub(crate) async fn unlocked_accounts_match(
     session: &mut Session,
     peers: &[ReplicationAccount],
 ) -> Result<bool, SqlError> {
-    let unlocked = session
-        .query(&format!(
-            "SELECT user AS user FROM mysql.user WHERE {} AND account_locked='N'",
-            is_replication_account()
-        ))
-        .await?;
-    let unlocked: BTreeSet<String> = unlocked
-        .iter()
-        .filter_map(|row| column_text(row, "user"))
-        .collect();
+    let query = format!(
+        "SELECT user AS user FROM mysql.user WHERE {} AND account_locked='N'",
+        is_replication_account()
+    );
+    let unlocked: BTreeSet<String> = column_texts(&session.query(&query).await?, "user");
     let desired = peers.iter().map(|peer| peer.user.clone()).collect();
     Ok(unlocked == desired)
 }
@@ -164,17 +160,10 @@ async fn apply_account_changes(
     for statement in peers.iter().flat_map(ReplicationAccount::enable_statements) {
         session.execute(&statement).await?;
     }
-    let users = session
-        .query(&format!(
-            "SELECT user AS user FROM mysql.user WHERE {}",
-            is_replication_account()
-        ))
-        .await?;
-    let others: Vec<String> = users
-        .iter()
-        .filter_map(|row| column_text(row, "user"))
-        .filter(|user| peers.iter().all(|peer| peer.user != *user))
-        .collect();
+    let condition = is_replication_account();
+    let query = format!("SELECT user AS user FROM mysql.user WHERE {condition}");
+    let mut others: Vec<String> = column_texts(&session.query(&query).await?, "user");
+    others.retain(|user| peers.iter().all(|peer| peer.user != *user));
     for user in &others {
         let account = quote::account(user, "%");
         let statement = if is_obsolete(user) {
@@ -206,7 +195,7 @@ async fn require_all_threads_visible(session: &mut Session) -> Result<(), SqlErr
          FROM performance_schema.global_status \
          WHERE variable_name = 'Performance_schema_thread_instances_lost'";
     let rows = session.query(VISIBILITY_QUERY).await?;
-    let number = |column| rows.first().and_then(|row| column_text(row, column));
+    let number = |column| first_text(&rows, column);
     match (number("own").as_deref(), number("lost").as_deref()) {
         (Some("1"), Some("0")) => Ok(()),
         (own, lost) => Err(SqlError::UnexpectedResult {
@@ -261,10 +250,7 @@ async fn connection_ids(
     statement: &str,
 ) -> Result<BTreeSet<String>, SqlError> {
     let rows = session.query(statement).await?;
-    Ok(rows
-        .iter()
-        .filter_map(|row| column_text(row, "id"))
-        .collect())
+    Ok(column_texts(&rows, "id"))
 }
 
 pub(crate) async fn kill_connection(session: &mut Session, id: &str) -> Result<(), SqlError> {
@@ -283,12 +269,8 @@ pub(crate) fn ignore_unknown_thread(killed: Result<(), SqlError>) -> Result<(), 
 /// Kills all sessions except those of the system, the agent and peers.
 pub(crate) async fn kill_clients(session: &mut Session) -> Result<(), SqlError> {
     require_all_threads_visible(session).await?;
-    let clients = session
-        .query(&format!(
-            "SELECT processlist_id AS id {}",
-            from_client_sessions()
-        ))
-        .await?;
+    let query = format!("SELECT processlist_id AS id {}", from_client_sessions());
+    let clients = session.query(&query).await?;
     for id in clients.iter().filter_map(|row| column_text(row, "id")) {
         kill_connection(session, &id).await?;
     }

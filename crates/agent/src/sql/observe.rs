@@ -14,6 +14,7 @@ use super::accounts::from_client_sessions;
 use super::connection_reserve::Limits;
 use super::lag;
 use super::session::{NO_TIMEOUT, STATEMENT_TIMEOUT, Session, SqlError, column_text};
+use crate::sql::session::{first_text, variables_of};
 use crate::util::lock;
 use crate::volume::live_binlog::LiveBinlog;
 
@@ -142,7 +143,7 @@ pub(crate) async fn received_gtids(
     ] {
         let rows = query_rows(session, statement, query_timeout).await?;
         if let Some(row) = rows.iter().find(|row| !is_source_channel(row)) {
-            received = received.union(&ResultRow { statement, row }.gtids(column)?);
+            received = received.union(&ResultRow { statement, row }.parse_column(column)?);
         }
     }
     Ok(received)
@@ -182,7 +183,7 @@ pub(crate) async fn observe(
         .query_batch(&batch, query_timeout.duration())
         .await?;
     let variables = ResultRow::first(VARIABLES_QUERY, &variables)?;
-    let status = parse_status(&status);
+    let status = variables_of(&status);
     // Read after `gtid_executed`, so that a waiting commit is in at least one of the sets.
     let (binlog_end, last_binlog_gtids) = binlog_end(datadir, binlog).await?;
     let mut heartbeat = None;
@@ -204,7 +205,7 @@ pub(crate) async fn observe(
         replication = Some(replica_status);
     }
     let uuid = variables.parse_column("server_uuid")?;
-    let executed = variables.gtids("gtid_executed")?;
+    let executed: GtidSet = variables.parse_column("gtid_executed")?;
     let server = ServerState {
         as_of: poll_start.as_of,
         uuid,
@@ -248,25 +249,12 @@ pub(crate) async fn observe(
 pub(crate) async fn count_clients(session: &mut Session) -> Result<u32, SqlError> {
     let query = format!("SELECT COUNT(*) AS clients {}", from_client_sessions());
     let rows = session.query_without_timeout(&query).await?;
-    Ok(rows
-        .first()
-        .and_then(|row| column_text(row, "clients"))
+    Ok(first_text(&rows, "clients")
         .and_then(|count| count.parse().ok())
         .unwrap_or_default())
 }
 
 type StatusVariables = BTreeMap<String, String>;
-
-fn parse_status(rows: &[Row]) -> StatusVariables {
-    rows.iter()
-        .filter_map(|row| {
-            Some((
-                column_text(row, "Variable_name")?,
-                column_text(row, "Value")?,
-            ))
-        })
-        .collect()
-}
 
 fn status_number<T: std::str::FromStr + Default>(status: &StatusVariables, name: &str) -> T {
     status
@@ -321,7 +309,7 @@ fn parse_replica_status(
         host: row.optional_column("Source_Host").unwrap_or_default(),
         receiver,
         applier: row.required_column("Replica_SQL_Running")? == "Yes",
-        retrieved: row.gtids("Retrieved_Gtid_Set")?,
+        retrieved: row.parse_column("Retrieved_Gtid_Set")?,
         position: BinlogPosition {
             file: row
                 .optional_column("Source_Log_File")
@@ -385,10 +373,7 @@ impl<'a> ResultRow<'a> {
     fn first(statement: &'static str, rows: &'a [Row]) -> Result<Self, SqlError> {
         match rows.first() {
             Some(row) => Ok(Self { statement, row }),
-            None => Err(SqlError::UnexpectedResult {
-                statement: statement.to_owned(),
-                detail: "no rows returned".to_owned(),
-            }),
+            None => Err(SqlError::unexpected(statement, "no rows returned")),
         }
     }
 
@@ -402,19 +387,12 @@ impl<'a> ResultRow<'a> {
     }
 
     fn column_error(&self, column: &str, detail: &str) -> SqlError {
-        SqlError::UnexpectedResult {
-            statement: self.statement.to_owned(),
-            detail: format!("{column}: {detail}"),
-        }
+        SqlError::unexpected(self.statement, format!("{column}: {detail}"))
     }
 
     fn parse_column<T: std::str::FromStr>(&self, column: &str) -> Result<T, SqlError> {
         let value = self.required_column(column)?;
         value.parse().map_err(|_| self.column_error(column, &value))
-    }
-
-    fn gtids(&self, column: &str) -> Result<GtidSet, SqlError> {
-        self.parse_column(column)
     }
 
     fn bool_column(&self, column: &str) -> Result<bool, SqlError> {

@@ -38,20 +38,23 @@ pub(crate) enum SqlError {
 }
 
 impl SqlError {
+    pub(crate) fn unexpected(statement: &str, detail: impl std::fmt::Display) -> Self {
+        Self::UnexpectedResult {
+            statement: statement.to_owned(),
+            detail: detail.to_string(),
+        }
+    }
+
     /// The server's error number.
     pub(crate) fn code(&self) -> Option<u16> {
-        match self {
-            Self::Statement {
-                source: mysql_async::Error::Server(error),
-                ..
-            } => Some(error.code),
-            Self::Statement { .. }
-            | Self::LoginTimeout
-            | Self::Login(_)
-            | Self::Timeout { .. }
-            | Self::UnexpectedResult { .. }
-            | Self::Binlog(_) => None,
-        }
+        let Self::Statement {
+            source: mysql_async::Error::Server(error),
+            ..
+        } = self
+        else {
+            return None;
+        };
+        Some(error.code)
     }
 }
 
@@ -183,19 +186,14 @@ impl Session {
         column: &str,
     ) -> Result<Option<GtidSet>, SqlError> {
         let rows = self.query(statement).await?;
-        let value = rows.first().and_then(|row| column_text(row, column));
+        let value = first_text(&rows, column);
         let set = value.map(|value| value.parse()).transpose();
-        set.map_err(|error: gtid::ParseError| SqlError::UnexpectedResult {
-            statement: statement.to_owned(),
-            detail: error.to_string(),
-        })
+        set.map_err(|error: gtid::ParseError| SqlError::unexpected(statement, error))
     }
 
     /// Executes a statement with the default timeout.
     pub(crate) async fn execute(&mut self, statement: &str) -> Result<(), SqlError> {
-        self.query_with_timeout(statement, STATEMENT_TIMEOUT)
-            .await
-            .map(drop)
+        self.query(statement).await.map(drop)
     }
 
     /// Executes a statement with the given timeout.
@@ -237,6 +235,24 @@ pub(crate) fn column_text(row: &Row, column: &str) -> Option<String> {
     row.get_opt::<Option<String>, _>(column)
         .and_then(Result::ok)
         .flatten()
+}
+
+/// A column of the first row.
+pub(crate) fn first_text(rows: &[Row], column: &str) -> Option<String> {
+    column_text(rows.first()?, column)
+}
+
+/// A column of every row in which it is not NULL.
+pub(crate) fn column_texts<T: FromIterator<String>>(rows: &[Row], column: &str) -> T {
+    rows.iter()
+        .filter_map(|row| column_text(row, column))
+        .collect()
+}
+
+/// The result of `SHOW VARIABLES` or `SHOW STATUS`.
+pub(crate) fn variables_of<T: FromIterator<(String, String)>>(rows: &[Row]) -> T {
+    let pair = |row| column_text(row, "Variable_name").zip(column_text(row, "Value"));
+    rows.iter().filter_map(pair).collect()
 }
 
 #[cfg(test)]

@@ -78,6 +78,10 @@ impl Connection<'_> {
         }
     }
 
+    pub(super) async fn execute(&mut self, operation: &str, sql: String) -> Result<(), Rejection> {
+        self.write(&Statement::new(operation, sql)).await
+    }
+
     pub(super) async fn read(&mut self, operation: &str, sql: &str) -> Result<Vec<Row>, Rejection> {
         let result = self.session.query(sql).await;
         result.map_err(|error| rejection(operation, &error, None))

@@ -4,7 +4,7 @@
 
 use wire::sql_object::{Database, Request, Response};
 
-use super::connection::{Connection, Statement, text};
+use super::connection::{Connection, text};
 use super::{Rejection, init_sql, validate};
 use crate::mysqld::credentials::Credentials;
 use crate::sql::quote;
@@ -148,9 +148,7 @@ pub(super) async fn ensure(
     let Some(actual) = actual else {
         let clause = encoding.map(|it| it.clause()).unwrap_or_default();
         let sql = format!("CREATE DATABASE {identifier} {clause}");
-        let created = connection
-            .write(&Statement::new("create the database", sql))
-            .await;
+        let created = connection.execute("create the database", sql).await;
         // Someone else may have created it in the meantime.
         if is_new_owner && matches!(created, Err(Rejection::Failed(_))) {
             delete_record(connection, &record.name).await?;
@@ -163,8 +161,7 @@ pub(super) async fn ensure(
     };
     if let Some(encoding) = encoding.filter(differs) {
         let sql = format!("ALTER DATABASE {identifier} {}", encoding.clause());
-        let statement = Statement::new("change the character set", sql);
-        connection.write(&statement).await?;
+        connection.execute("change the character set", sql).await?;
     }
     Ok(record)
 }
@@ -178,7 +175,7 @@ async fn record_owner(
     let operation = "record the database's owner";
     if !has_table(connection).await? {
         let sql = format!("CREATE TABLE {TABLE} {TABLE_DEFINITION}");
-        connection.write(&Statement::new(operation, sql)).await?;
+        connection.execute(operation, sql).await?;
     }
     let name = quote::literal(&record.name);
     let owner = quote::literal(&record.owner);
@@ -186,13 +183,14 @@ async fn record_owner(
         Some(_) => format!("UPDATE {TABLE} SET owner = {owner} WHERE name = {name}"),
         None => format!("REPLACE INTO {TABLE} (name, owner) VALUES ({name}, {owner})"),
     };
-    connection.write(&Statement::new(operation, sql)).await
+    connection.execute(operation, sql).await
 }
 
 async fn delete_record(connection: &mut Connection<'_>, name: &str) -> Result<(), Rejection> {
     let sql = format!("DELETE FROM {TABLE} WHERE name = {}", quote::literal(name));
-    let statement = Statement::new("delete the database's record", sql);
-    connection.write(&statement).await
+    connection
+        .execute("delete the database's record", sql)
+        .await
 }
 
 pub(super) async fn drop_if_owned(
@@ -214,8 +212,7 @@ pub(super) async fn drop_if_owned(
     init_sql::drop_account(connection, &name).await?;
     if actual_encoding(connection, &name).await?.is_some() {
         let sql = format!("DROP DATABASE {}", quote::identifier(&name));
-        let statement = Statement::new("drop the database", sql);
-        connection.write(&statement).await?;
+        connection.execute("drop the database", sql).await?;
     }
     delete_record(connection, &name).await?;
     Ok(Response::Done)

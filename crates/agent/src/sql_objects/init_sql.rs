@@ -93,8 +93,9 @@ async fn record_result(
         quote::literal(report),
         quote::literal(&record.name)
     );
-    let statement = Statement::new("record the result of the init SQL", sql);
-    connection.write(&statement).await?;
+    connection
+        .execute("record the result of the init SQL", sql)
+        .await?;
     (record.init_state, record.init_report) = (state.to_owned(), report.to_owned());
     Ok(())
 }
@@ -116,8 +117,9 @@ async fn start(
          init_error = NULL, init_report = NULL WHERE name = {}",
         quote::literal(database)
     );
-    let statement = Statement::new("record the start of the init SQL", sql);
-    connection.write(&statement).await?;
+    connection
+        .execute("record the start of the init SQL", sql)
+        .await?;
     let result = Arc::new(OnceLock::new());
     let slot = Arc::clone(&result);
     tokio::spawn(async move {
@@ -205,7 +207,7 @@ pub(super) async fn drop_account(
     let query = format!("SELECT 1 FROM mysql.user WHERE user = '{user}' AND host = 'localhost'");
     if !connection.read(operation, &query).await?.is_empty() {
         let sql = format!("DROP USER {}", quote::account(&user, "localhost"));
-        connection.write(&Statement::new(operation, sql)).await?;
+        connection.execute(operation, sql).await?;
     }
     connection.disconnect_dropped_user(&user).await
 }

@@ -187,8 +187,7 @@ pub(super) async fn ensure(
     if account.has_old_password && desired.discard_old_password {
         let name = quote::account(user, "%");
         let sql = format!("ALTER USER {name} DISCARD OLD PASSWORD");
-        let statement = Statement::new("discard the old password", sql);
-        connection.write(&statement).await?;
+        connection.execute("discard the old password", sql).await?;
         account.has_old_password = false;
     }
     // The agent locks accounts that acknowledge commits, so it must not unlock any.
@@ -223,8 +222,9 @@ async fn drop_remains(
         return Ok(());
     }
     let sql = format!("DROP USER IF EXISTS {}", quote::account(user, "%"));
-    let statement = Statement::new("drop the remains of the deleted account", sql);
-    connection.write(&statement).await
+    connection
+        .execute("drop the remains of the deleted account", sql)
+        .await
 }
 
 /// Returns the first error. A grant on a missing table does not hold up the other statements.
@@ -271,8 +271,7 @@ pub(super) async fn drop_if_owned(
     let account = read_accounts(connection, user).await?.any_host;
     if account.is_some_and(|account| account.owner == request.owner) {
         let sql = format!("DROP USER {}", quote::account(user, "%"));
-        let statement = Statement::new("drop the account", sql);
-        connection.write(&statement).await?;
+        connection.execute("drop the account", sql).await?;
     }
     connection.disconnect_dropped_user(user).await?;
     Ok(Response::Done)

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use wire::{JobKind, JobProgress};
 
+use crate::error::CommandError;
 use crate::state::published::PublishedState;
 
 #[derive(Debug)]
@@ -29,10 +30,10 @@ impl JobSlot {
         });
     }
 
-    pub(crate) fn end(&self, failure: Option<String>) {
+    pub(crate) fn end(&self, result: Result<(), CommandError>) {
         self.0.publish(|state| {
             state.job = None;
-            state.job_failure = failure;
+            state.job_failure = result.err().map(|error| error.to_string());
         });
     }
 }

@@ -8,6 +8,7 @@ use std::{
 use gtid::GtidSet;
 use wire::{AutonomousStatus, VolumeState};
 
+use crate::error::CommandError;
 use crate::options::Options;
 use crate::state::published::PublishedState;
 use crate::state::strictness::WritablePrimary;
@@ -36,6 +37,10 @@ impl RecordStore {
     /// Returns the persisted record, or `None` before it is loaded.
     pub(crate) fn get(&self) -> Option<AgentRecord> {
         lock(&self.record).clone()
+    }
+
+    pub(crate) fn require(&self) -> Result<AgentRecord, CommandError> {
+        self.get().ok_or_else(CommandError::volume_unavailable)
     }
 
     pub(crate) fn set(&self, record: AgentRecord) {
@@ -143,19 +148,13 @@ impl RecordStore {
     /// Checks a volume scan for lost transactions before it is published.
     pub(crate) fn check_scan_for_loss(&self, scan: VolumeScan) -> VolumeState {
         let VolumeScan { volume, damage } = scan;
-        let result = match (&volume, damage) {
-            (_, Some(damage)) => self.record_transaction_loss(&damage.to_string()),
-            (VolumeState::Data { on_disk }, None) => {
-                let actual = on_disk.binlog.union(&on_disk.relay);
-                self.record_loss_if_missing(&self.published.received_gtids(), &actual)
-            }
-            (
-                VolumeState::Empty
-                | VolumeState::Partial { .. }
-                | VolumeState::Unreadable { .. }
-                | VolumeState::Locked,
-                None,
-            ) => Ok(()),
+        let result = if let Some(damage) = damage {
+            self.record_transaction_loss(&damage.to_string())
+        } else if let VolumeState::Data { on_disk } = &volume {
+            let actual = on_disk.binlog.union(&on_disk.relay);
+            self.record_loss_if_missing(&self.published.received_gtids(), &actual)
+        } else {
+            Ok(())
         };
         match result {
             Ok(()) => volume,

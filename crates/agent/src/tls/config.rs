@@ -126,35 +126,25 @@ impl TlsFiles {
 }
 
 fn server_config(options: &Options) -> Result<ServerConfig, TlsError> {
-    let TlsFiles {
-        provider,
-        roots,
-        chain,
-        key,
-    } = TlsFiles::read(options)?;
-    let verifier =
-        WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
-            .build()?;
-    let mut config = ServerConfig::builder_with_provider(provider)
+    let files = TlsFiles::read(options)?;
+    let roots = Arc::new(files.roots);
+    let provider = Arc::clone(&files.provider);
+    let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider).build()?;
+    let mut config = ServerConfig::builder_with_provider(files.provider)
         .with_safe_default_protocol_versions()?
         .with_client_cert_verifier(verifier)
-        .with_single_cert(chain, key)?;
+        .with_single_cert(files.chain, files.key)?;
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(config)
 }
 
 /// Builds the configuration for requests to peer agents.
 pub(crate) fn client_config(options: &Options) -> Result<ClientConfig, TlsError> {
-    let TlsFiles {
-        provider,
-        roots,
-        chain,
-        key,
-    } = TlsFiles::read(options)?;
-    let mut config = ClientConfig::builder_with_provider(provider)
+    let files = TlsFiles::read(options)?;
+    let mut config = ClientConfig::builder_with_provider(files.provider)
         .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots)
-        .with_client_auth_cert(chain, key)?;
+        .with_root_certificates(files.roots)
+        .with_client_auth_cert(files.chain, files.key)?;
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(config)
 }

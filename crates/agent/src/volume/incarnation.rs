@@ -13,9 +13,7 @@ const TOKEN_FILE: &str = "incarnation";
 pub(crate) fn read(run_dir: &Path) -> io::Result<String> {
     let path = run_dir.join(TOKEN_FILE);
     match fs::read_to_string(&path) {
-        Ok(token) if !token.trim().is_empty() => {
-            Ok(join_boot_id_and_token(&boot_id()?, token.trim()))
-        }
+        Ok(token) if !token.trim().is_empty() => with_boot_id(token.trim()),
         Ok(_) => renew(run_dir),
         Err(error) if error.kind() == io::ErrorKind::NotFound => renew(run_dir),
         Err(error) => Err(error),
@@ -28,11 +26,12 @@ pub(crate) fn renew(run_dir: &Path) -> io::Result<String> {
     let temporary = run_dir.join("incarnation.tmp");
     fs::write(&temporary, &token)?;
     fs::rename(&temporary, run_dir.join(TOKEN_FILE))?;
-    Ok(join_boot_id_and_token(&boot_id()?, &token))
+    with_boot_id(&token)
 }
 
-fn boot_id() -> io::Result<String> {
-    Ok(fs::read_to_string(BOOT_ID_PATH)?.trim().to_owned())
+fn with_boot_id(token: &str) -> io::Result<String> {
+    let boot_id = fs::read_to_string(BOOT_ID_PATH)?;
+    Ok(format!("{}:{token}", boot_id.trim()))
 }
 
 /// Replaces the loss counter of an incarnation.
@@ -42,8 +41,4 @@ pub(crate) fn with_loss_count(incarnation: &str, losses: u64) -> String {
         0 => base.to_owned(),
         _ => format!("{base}+{losses}"),
     }
-}
-
-fn join_boot_id_and_token(boot_id: &str, token: &str) -> String {
-    format!("{boot_id}:{token}")
 }

@@ -72,10 +72,7 @@ fn scan_datadir(
     agent_dir: &Path,
     known: &LiveBinlog,
 ) -> Result<Option<(DataDirState, Option<VolumeScanError>)>, VolumeScanError> {
-    let failed = |source| VolumeScanError::Read {
-        path: datadir.to_owned(),
-        source,
-    };
+    let failed = read_error(datadir);
     match fs::read_dir(datadir) {
         Ok(mut entries) => match entries.next() {
             None => return Ok(None),
@@ -110,28 +107,23 @@ fn scan_datadir(
     Ok(Some((on_disk, damage)))
 }
 
-fn open(path: &Path) -> Result<File, VolumeScanError> {
-    File::open(path).map_err(|source| VolumeScanError::Read {
+fn read_error(path: &Path) -> impl Fn(io::Error) -> VolumeScanError + Copy {
+    move |source| VolumeScanError::Read {
         path: path.to_owned(),
         source,
-    })
+    }
 }
 
 fn scan_binlog(
     path: &Path,
     mut scan: BinlogScan,
 ) -> Result<(BinlogScan, BinlogFileSummary), VolumeScanError> {
-    let (scan, unparsable) = match scan.resume(open(path)?) {
+    let (scan, unparsable) = match scan.resume(File::open(path).map_err(read_error(path))?) {
         Ok(()) => (scan, false),
         Err(BinlogError::Encrypted | BinlogError::NotABinlog | BinlogError::Damaged { .. }) => {
             (BinlogScan::default(), true)
         }
-        Err(BinlogError::Io(source)) => {
-            return Err(VolumeScanError::Read {
-                path: path.to_owned(),
-                source,
-            });
-        }
+        Err(BinlogError::Io(source)) => return Err(read_error(path)(source)),
     };
     let summary = BinlogFileSummary {
         file: path
@@ -152,7 +144,7 @@ fn scan_relay_logs(datadir: &Path) -> Result<(GtidSet, Option<VolumeScanError>),
     let mut gtids = GtidSet::default();
     for path in read_log_index(datadir, layout::RELAY_LOG_BASENAME)? {
         let mut scan = BinlogScan::default();
-        let result = scan.resume(open(&path)?);
+        let result = scan.resume(File::open(&path).map_err(read_error(&path))?);
         gtids = gtids.union(&scan.gtids);
         match result {
             Ok(()) => {}
@@ -201,10 +193,7 @@ pub(crate) fn read_log_index(
 
 /// Finds any file named `<basename>.<digits>`.
 fn find_numbered_log(datadir: &Path, basename: &str) -> Result<Option<PathBuf>, VolumeScanError> {
-    let failed = |source| VolumeScanError::Read {
-        path: datadir.to_owned(),
-        source,
-    };
+    let failed = read_error(datadir);
     for entry in fs::read_dir(datadir).map_err(failed)? {
         let entry = entry.map_err(failed)?;
         let name = entry.file_name();

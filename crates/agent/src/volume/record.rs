@@ -108,11 +108,6 @@ fn encode<T: Serialize>(path: &Path, value: &T) -> Result<Vec<u8>, AgentRecordEr
     })
 }
 
-fn write<T: Serialize>(path: PathBuf, value: &T) -> Result<(), AgentRecordError> {
-    let content = encode(&path, value)?;
-    durable::write(&path, &content).map_err(|source| AgentRecordError::Write { path, source })
-}
-
 impl AgentRecord {
     /// Reads the record, or returns the default on a new volume.
     pub(crate) fn read(agent_dir: &Path) -> Result<Self, AgentRecordError> {
@@ -153,7 +148,9 @@ pub(crate) fn write_rollback_marker(
     agent_dir: &Path,
     undo: &RollbackMarker,
 ) -> Result<(), AgentRecordError> {
-    write(agent_dir.join("undo.json"), undo)
+    let path = agent_dir.join("undo.json");
+    let content = encode(&path, undo)?;
+    durable::write(&path, &content).map_err(|source| AgentRecordError::Write { path, source })
 }
 
 pub(crate) fn remove_rollback_marker(agent_dir: &Path) -> Result<(), AgentRecordError> {

@@ -8,7 +8,7 @@ use nix::{
     sys::statvfs::statvfs,
 };
 
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::options::Options;
 use crate::volume::durable;
 
@@ -24,10 +24,7 @@ pub(super) fn fill_volume(
     percent: u8,
     volume_bytes: u64,
 ) -> Result<(), CommandError> {
-    let io = |source| CommandError::Io {
-        operation: "fill the volume",
-        source,
-    };
+    let io = failed_to("fill the volume");
     // The temporary directory is an emptyDir, so it identifies the node's disk.
     let device = |path: &Path| path.metadata().map(|meta| meta.dev()).map_err(io);
     if device(&options.agent_dir)? == device(&options.tmp_dir)? {

@@ -21,7 +21,7 @@ use wire::{
     FaultStatus, RejectionReason, layout,
 };
 
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to, run_blocking};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
@@ -82,10 +82,9 @@ async fn handle_fault_request(
             let worker = Arc::clone(&injector);
             let joined = tokio::spawn(async move { execute_request(&worker, request).await }).await;
             joined.unwrap_or_else(|error| {
-                Err(CommandError::Io {
-                    operation: "inject or revert the fault",
-                    source: io::Error::other(error),
-                })
+                Err(failed_to("inject or revert the fault")(io::Error::other(
+                    error,
+                )))
             })
         }
         Err(error) => Err(CommandError::refused(
@@ -195,11 +194,7 @@ async fn apply_fault(
         } => {
             let options = Arc::clone(&agent.options);
             let filling = move || ballast::fill_volume(&options, percent, volume_bytes);
-            let filled = tokio::task::spawn_blocking(filling).await;
-            filled.map_err(|error| CommandError::Io {
-                operation: "fill the volume",
-                source: io::Error::other(error),
-            })??;
+            run_blocking("fill the volume", move || Ok(filling())).await??;
         }
         AgentFault::Silence { .. } => agent.operator_presence.start_partition(),
         AgentFault::Cut { .. } => replication::disconnect_replicas(agent, running).await?,
@@ -332,14 +327,7 @@ impl FaultInjector {
             }
             AgentFault::Fill { .. } => {
                 let options = Arc::clone(&agent.options);
-                let removed = tokio::task::spawn_blocking(move || ballast::remove(&options))
-                    .await
-                    .map_err(io::Error::other)
-                    .flatten();
-                removed.map_err(|source| CommandError::Io {
-                    operation: "remove the ballast file",
-                    source,
-                })?;
+                run_blocking("remove the ballast file", move || ballast::remove(&options)).await?;
             }
             AgentFault::Silence { .. } => agent.operator_presence.end_partition(),
             // Restarting mysqld restores its accounts and variables.

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use super::{ActiveFault, FaultInjector};
 use crate::error::CommandError;
 use crate::operations::CommandSession;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError, first_text};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 
@@ -42,7 +42,7 @@ pub(super) async fn inject_drift(
 ) -> Result<(), CommandError> {
     let mut context = CommandSession::acquire(agent, running).await?;
     for setting in &SETTINGS {
-        context.session.execute(setting.change).await?;
+        context.execute(setting.change).await?;
     }
     Ok(())
 }
@@ -57,7 +57,7 @@ pub(super) async fn revert_drift(
     let mut any = false;
     for setting in &SETTINGS {
         if is_changed(&mut context.session, setting).await? {
-            context.session.execute(setting.revert).await?;
+            context.execute(setting.revert).await?;
             any = true;
         }
     }
@@ -67,7 +67,7 @@ pub(super) async fn revert_drift(
 async fn is_changed(session: &mut Session, setting: &DriftStatements) -> Result<bool, SqlError> {
     let query = format!("SELECT {} AS is_changed", setting.is_changed);
     let rows = session.query(&query).await?;
-    let answer = rows.first().and_then(|row| column_text(row, "is_changed"));
+    let answer = first_text(&rows, "is_changed");
     Ok(answer.as_deref() != Some("0"))
 }
 

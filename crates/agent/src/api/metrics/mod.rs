@@ -40,11 +40,12 @@ pub(crate) async fn render(agent: &Agent, sampler: &StatsSampler) -> String {
             runtime.source.as_ref().and(runtime.source_lag_seconds)
         }),
     };
-    let stats = match (&metrics.state.mysqld, agent.mysqld_slot.running()) {
-        (MysqldState::Running { .. }, Some(running)) => sampler.stats(&running).await,
-        (MysqldState::Running { .. } | MysqldState::Starting | MysqldState::Gated { .. }, _) => {
-            None
-        }
+    let stats = if let MysqldState::Running { .. } = metrics.state.mysqld
+        && let Some(running) = agent.mysqld_slot.running()
+    {
+        sampler.stats(&running).await
+    } else {
+        None
     };
     let mut text = MetricsEncoder::default();
     add_agent_metrics(&mut text, &metrics);

@@ -15,7 +15,7 @@ use tokio::{
 };
 
 use super::exporter::{MysqlStats, NameValuePairs};
-use crate::sql::session::{Login, Session, SqlError, column_text};
+use crate::sql::session::{Login, Session, SqlError, column_text, variables_of};
 use crate::state::running::RunningMysqld;
 
 const CACHE_TTL: Duration = Duration::from_secs(5);
@@ -129,17 +129,6 @@ async fn query_stats(
         replica: channels.iter().find(is_default_channel).map(columns_of),
     };
     Ok((session, stats))
-}
-
-fn variables_of(rows: &[Row]) -> NameValuePairs {
-    rows.iter()
-        .filter_map(|row| {
-            Some((
-                column_text(row, "Variable_name")?,
-                column_text(row, "Value")?,
-            ))
-        })
-        .collect()
 }
 
 fn columns_of(row: &Row) -> NameValuePairs {

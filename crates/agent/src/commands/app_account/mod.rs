@@ -13,7 +13,7 @@ use crate::error::CommandError;
 use crate::mysqld::credentials::{Credentials, LoginResult};
 use crate::operations::CommandSession;
 use crate::sql::quote;
-use crate::sql::session::column_text;
+use crate::sql::session::first_text;
 use crate::util::lock;
 use statements::AppAccounts;
 
@@ -44,6 +44,7 @@ pub(crate) async fn ensure(
         ));
     }
     let options = &context.agent.options;
+    let notices = &context.agent.notices;
     let mut accounts = AppAccounts::read(&mut context.session, &app).await?;
     // Only the first application account can have been inherited from a source.
     let has_predecessor = {
@@ -75,19 +76,13 @@ pub(crate) async fn ensure(
                  PASSWORD.",
                 quote::account(&app.user, "%")
             );
-            context
-                .agent
-                .notices
-                .record_repair("AppPasswordRetained", &message);
+            notices.record_repair("AppPasswordRetained", &message);
         } else if lock(&context.running.state).app_login_lost {
             let message = format!(
                 "Restored the application account {} from its Secret after its login failed.",
                 app.user
             );
-            context
-                .agent
-                .notices
-                .record_repair("AppAccountRestored", &message);
+            notices.record_repair("AppAccountRestored", &message);
         }
         accounts = AppAccounts::read(&mut context.session, &app).await?;
     }
@@ -97,10 +92,7 @@ pub(crate) async fn ensure(
             "Locked the former application account {user}. Drop it once it is not the definer of \
              any view, trigger, routine or event."
         );
-        context
-            .agent
-            .notices
-            .record_repair("FormerAppAccountLocked", &message);
+        notices.record_repair("FormerAppAccountLocked", &message);
     }
     lock(&context.running.state).app_login_lost = false;
     lock(&context.running.state).app = Some(app);
@@ -120,9 +112,7 @@ async fn write_accounts(
         .session
         .query("SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_clients'")
         .await?;
-    let attached: u32 = attached
-        .first()
-        .and_then(|row| column_text(row, "Value"))
+    let attached: u32 = first_text(&attached, "Value")
         .and_then(|n| n.parse().ok())
         .unwrap_or(0);
     if server.semi_sync.enabled && attached < server.semi_sync.k {

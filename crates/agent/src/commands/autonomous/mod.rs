@@ -70,12 +70,10 @@ async fn attempt_recovery(agent: &Arc<Agent>, last_start: &mut Option<Instant>) 
     if step == AutonomousStep::Boot && is_in_restart_backoff(&agent.published.get(), *last_start) {
         return;
     }
-    let blocker = match &step {
-        AutonomousStep::Blocked(reason) => Some(reason.clone()),
-        AutonomousStep::Idle
-        | AutonomousStep::Boot
-        | AutonomousStep::SemiSync { .. }
-        | AutonomousStep::Open { .. } => None,
+    let blocker = if let AutonomousStep::Blocked(reason) = &step {
+        Some(reason.clone())
+    } else {
+        None
     };
     report_resume_blocker(&agent.published, blocker);
     if step == AutonomousStep::Boot {
@@ -120,11 +118,7 @@ fn report_resume_blocker(published: &PublishedState, blocker: Option<String>) {
 }
 
 async fn execute_step(agent: &Arc<Agent>, step: &AutonomousStep) -> Result<(), CommandError> {
-    let revision = agent
-        .record_store
-        .get()
-        .ok_or_else(CommandError::volume_unavailable)?
-        .seen;
+    let revision = agent.record_store.require()?.seen;
     match step {
         AutonomousStep::Idle | AutonomousStep::Blocked(_) => Ok(()),
         AutonomousStep::Boot => {
@@ -301,8 +295,8 @@ async fn query_peers(
     let requests = members.iter().filter_map(|member| {
         let peer_ordinal = parse_ordinal(&member.instance).filter(|peer_ordinal| ordinals.contains(peer_ordinal))?;
         Some(async move {
-            match peer_client::fetch_peer_status(options, member).await {
-                Ok(peer) => Some((peer_ordinal, peer)),
+            match peer_client::request_peer_status(options, member).await {
+                Ok(peer) => Some((peer_ordinal, peer_client::peer_from_wire(peer))),
                 Err(error) => {
                     tracing::info!(instance = member.instance, %error, "failed to query peer agent");
                     None

@@ -2,10 +2,9 @@
 //! it takes effect, so the reported state predates any fence with a higher version. The status is a
 //! snapshot and can change immediately.
 
-use wire::{
-    MysqldState, PeerReplicaStatus, PeerStatus, PeerStatusRequest, RejectionReason, VolumeState,
-};
+use wire::{MysqldState, PeerReplicaStatus, PeerStatus, PeerStatusRequest, VolumeState};
 
+use crate::commands::require_own_cluster;
 use crate::error::CommandError;
 use crate::state::Agent;
 
@@ -13,13 +12,7 @@ pub(crate) fn local_peer_status(
     agent: &Agent,
     request: &PeerStatusRequest,
 ) -> Result<PeerStatus, CommandError> {
-    if request.cluster_uid != agent.options.cluster_uid {
-        let message = format!(
-            "this agent belongs to cluster {}",
-            agent.options.cluster_uid
-        );
-        return Err(CommandError::refused(RejectionReason::NotMe, message));
-    }
+    require_own_cluster(&agent.options, &request.cluster_uid)?;
     let state = agent.published.get();
     let (uuid, received, executed, follows) = match (&state.mysqld, &state.volume) {
         (MysqldState::Running { server }, _) => {
@@ -52,10 +45,7 @@ pub(crate) fn local_peer_status(
         )
         | (MysqldState::Starting, _) => (None, None, None, None),
     };
-    let record = agent
-        .record_store
-        .get()
-        .ok_or_else(CommandError::volume_unavailable)?;
+    let record = agent.record_store.require()?;
     Ok(PeerStatus {
         instance: agent.options.instance.clone(),
         incarnation: state.incarnation,

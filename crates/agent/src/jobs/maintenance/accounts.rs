@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use wire::ServerState;
 
 use super::{CHECK_INTERVAL, IDLE_DELAY, RETRY_INTERVAL};
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::mysqld::credentials::{Credentials, LoginResult};
 use crate::mysqld::init_file;
 use crate::operations::{CommandSession, is_serving_writes, last_server_state, peer_accounts};
@@ -17,7 +17,7 @@ use crate::options::ADMIN_PASSWORD_FILE;
 use crate::options::Options;
 use crate::sql::accounts::{ADMIN_USER, AGENT_USER, ReplicationAccount, is_replication_account};
 use crate::sql::quote;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError, column_text, column_texts};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
@@ -44,7 +44,7 @@ pub(crate) async fn record_baseline(
     running: &RunningMysqld,
     session: &mut Session,
 ) -> Result<(), SqlError> {
-    let digests = digests(&session.query(&local_accounts_query()).await?);
+    let digests = column_texts(&session.query(&local_accounts_query()).await?, "digest");
     lock(&running.state).local_account_digests = digests;
     Ok(())
 }
@@ -82,12 +82,6 @@ fn local_accounts_query() -> String {
          AND {HAS_PRIVILEGES} ORDER BY user",
         quote::literals([ADMIN_USER, AGENT_USER])
     )
-}
-
-fn digests(rows: &[Row]) -> Vec<String> {
-    rows.iter()
-        .filter_map(|row| column_text(row, "digest"))
-        .collect()
 }
 
 pub(super) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
@@ -145,12 +139,9 @@ struct AccountMonitor<'a> {
 impl AccountMonitor<'_> {
     async fn check(&mut self) -> Result<(), CommandError> {
         let peers_intact = self.check_peer_accounts().await?;
-        let local = digests(
-            &self
-                .session
-                .query_without_timeout(&local_accounts_query())
-                .await?,
-        );
+        let query = local_accounts_query();
+        let rows = self.session.query_without_timeout(&query).await?;
+        let local: Vec<String> = column_texts(&rows, "digest");
         let local_intact =
             local.len() == 2 && local == lock(&self.running.state).local_account_digests;
         if !(peers_intact && local_intact) {
@@ -255,12 +246,9 @@ impl AccountMonitor<'_> {
 
     async fn restore(&mut self) -> Result<(), CommandError> {
         let file = self.agent.options.run_dir.join(ADMIN_PASSWORD_FILE);
-        let admin_password = fs::read_to_string(file).map_err(|source| CommandError::Io {
-            operation: "read the administrator's password",
-            source,
-        })?;
-        let record = self.agent.record_store.get();
-        let peers = record.ok_or_else(CommandError::volume_unavailable)?.peers;
+        let admin_password =
+            fs::read_to_string(file).map_err(failed_to("read the administrator's password"))?;
+        let peers = self.agent.record_store.require()?.peers;
         let mut statements = Vec::from(missing_row_statements(self.agent, &peers));
         statements.extend(init_file::agent_account_statements(
             &self.running.login.password,
@@ -282,7 +270,7 @@ impl AccountMonitor<'_> {
                 "the instance must finish its pending transactions first",
             ));
         }
-        if context.session.execute("DO 1").await.is_err() {
+        if context.execute("DO 1").await.is_err() {
             std::mem::swap(&mut *context.session, &mut self.session);
         }
         peer_accounts::restore(&mut context, &statements).await?;
@@ -306,7 +294,8 @@ impl AccountMonitor<'_> {
              FROM mysql.user JOIN mysql.db USING (user, host) WHERE host='%' AND user={} ORDER BY db",
             quote::literal(&app.user)
         );
-        let current = digests(&self.session.query_without_timeout(&query).await?);
+        let rows = self.session.query_without_timeout(&query).await?;
+        let current: Vec<String> = column_texts(&rows, "digest");
         if current.is_empty() || current != self.app_digests {
             recheck_login(&self.agent.options, self.running, &app).await?;
             self.app_digests = current;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError, column_texts};
 use crate::state::notices::Notices;
 use crate::state::published::PublishedState;
 use crate::state::running::RunningMysqld;
@@ -64,10 +64,7 @@ async fn query_names(session: &mut Session, query: &str) -> Result<Vec<String>, 
     session.query_without_timeout(LIMIT_EXECUTION_TIME).await?;
     let query = format!("{query} ORDER BY name LIMIT {}", NAMES_MAX + 1);
     let rows = session.query_without_timeout(&query).await?;
-    Ok(rows
-        .iter()
-        .filter_map(|row| column_text(row, "name"))
-        .collect())
+    Ok(column_texts(&rows, "name"))
 }
 
 async fn check_channels(notices: &Notices, session: &mut Session) -> Result<(), SqlError> {

@@ -18,7 +18,7 @@ use gtid::GtidSet;
 use tokio::time::sleep;
 use wire::{MysqldState, PeerStatus, ServerState, Topology, TopologyMember, layout};
 
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::jobs::peer_client::request_peer_status;
 use crate::options::Options;
 use crate::sql::accounts::replication_user_name;
@@ -135,10 +135,7 @@ impl BinlogPurger {
         let reading = tokio::task::spawn_blocking(move || read_excess(&agent.options)).await;
         let excess = reading
             .unwrap_or_else(|error| Err(error.into()))
-            .map_err(|source| CommandError::Io {
-                operation: "read the binlogs",
-                source,
-            })?;
+            .map_err(failed_to("read the binlogs"))?;
         self.has_excess = !excess.gtids.is_empty();
         if !self.has_excess {
             return Ok(());

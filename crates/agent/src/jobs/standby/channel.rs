@@ -11,7 +11,7 @@ use crate::operations::CommandSession;
 use crate::operations::replication::{stop_applier, stop_receiver};
 use crate::sql::observe::{is_source_channel, strip_attempt_count};
 use crate::sql::quote;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError, column_text, first_text};
 
 /// The channel's row of `SHOW REPLICA STATUS`.
 #[derive(Debug, Clone, Default)]
@@ -93,7 +93,7 @@ async fn worker_error(session: &mut Session) -> Result<Option<String>, SqlError>
          ORDER BY last_error_timestamp LIMIT 1"
     );
     let rows = session.query(&query).await?;
-    Ok(rows.first().and_then(|row| column_text(row, "error")))
+    Ok(first_text(&rows, "error"))
 }
 
 /// Configures the channel. The standby must never acknowledge the source's commits. The receiver

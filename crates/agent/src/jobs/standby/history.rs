@@ -18,7 +18,7 @@ use wire::layout::BINLOG_BASENAME;
 
 use super::source::{Source, SourceSession};
 use super::source_state::query_gtids;
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to, run_blocking};
 use crate::options::Options;
 use crate::volume::binlog::last_transaction::read_last_gtid_event;
 use crate::volume::durable;
@@ -34,8 +34,7 @@ pub(super) fn load(options: &Options) -> Result<SourceHistory, CommandError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(SourceHistory::default()),
         Err(error) => Err(error),
     };
-    let operation = "read source-history.json";
-    history.map_err(|source| CommandError::Io { operation, source })
+    history.map_err(failed_to("read source-history.json"))
 }
 
 pub(super) async fn save(options: &Options, history: &SourceHistory) -> Result<(), CommandError> {
@@ -178,15 +177,4 @@ fn to_sids(gtids: &GtidSet) -> Vec<Sid<'static>> {
     };
     let groups = intervals.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1));
     groups.filter_map(to_sid).collect()
-}
-
-async fn run_blocking<T: Send + 'static>(
-    operation: &'static str,
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> Result<T, CommandError> {
-    let result = tokio::task::spawn_blocking(work)
-        .await
-        .map_err(io::Error::other)
-        .flatten();
-    result.map_err(|source| CommandError::Io { operation, source })
 }

@@ -8,7 +8,7 @@ use copy::{LogicalCopy, Progress};
 use super::preflight::SourceFacts;
 use super::source::Source;
 use super::source_accounts::SourceAccounts;
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::jobs::system_tables;
 use crate::mysqld::temporary::TemporaryServer;
 use crate::operations::datadir::{ensure_preinitialized_dir, install_datadir};
@@ -30,7 +30,6 @@ pub(super) async fn copy(
     source: &Source,
     facts: &SourceFacts,
 ) -> Result<(), CommandError> {
-    let io = |operation| move |source| CommandError::Io { operation, source };
     agent
         .job_slot
         .set_stage("starting a temporary server", None);
@@ -39,7 +38,7 @@ pub(super) async fn copy(
     *preinitialized = false;
     // Sorting an index would exceed a limit on the Pod's ephemeral storage.
     let sort_dir = agent.options.agent_dir.join("copy-tmp");
-    fs::create_dir_all(&sort_dir).map_err(io("create a temporary directory"))?;
+    fs::create_dir_all(&sort_dir).map_err(failed_to("create a temporary directory"))?;
     let server = TemporaryServer::start(
         &agent.options,
         &agent.children,
@@ -54,7 +53,7 @@ pub(super) async fn copy(
         server.child.wait().await;
     }
     let exit_status = server.child.kill().await;
-    durable::remove_directory(&sort_dir).map_err(io("remove a temporary directory"))?;
+    durable::remove_directory(&sort_dir).map_err(failed_to("remove a temporary directory"))?;
     let omissions = loaded?;
     if exit_status.code != Some(0) {
         return Err(server.exit_error(exit_status));

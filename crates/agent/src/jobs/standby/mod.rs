@@ -30,7 +30,7 @@ pub(crate) async fn enter(context: &mut CommandSession<'_>) -> Result<(), Comman
     {
         lock(&context.running.state).is_scheduler_suspended = true;
         let statement = "SET GLOBAL event_scheduler=OFF";
-        context.session.execute(statement).await?;
+        context.execute(statement).await?;
     }
     let mut runtime = lock(&context.running.state);
     runtime.source.get_or_insert_with(|| SourceLink {
@@ -51,7 +51,7 @@ pub(crate) async fn leave(context: &mut CommandSession<'_>) -> Result<(), Comman
     }
     if lock(&context.running.state).is_scheduler_suspended {
         let statement = "SET GLOBAL event_scheduler=ON";
-        context.session.execute(statement).await?;
+        context.execute(statement).await?;
         lock(&context.running.state).is_scheduler_suspended = false;
     }
     Ok(())

@@ -19,7 +19,7 @@ use super::{comparison, history, source_state};
 use crate::error::CommandError;
 use crate::operations::CommandSession;
 use crate::operations::replication::stop_receiver;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError, first_text};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
@@ -165,11 +165,7 @@ impl SourceMonitor<'_> {
 
     async fn read_local_state(&mut self) -> Result<LocalState, SqlError> {
         let rows = self.local.query(LOCAL_QUERY).await?;
-        let text = |name| {
-            rows.first()
-                .and_then(|row| column_text(row, name))
-                .unwrap_or_default()
-        };
+        let text = |name| first_text(&rows, name).unwrap_or_default();
         Ok(LocalState {
             target: Target {
                 version: text("version"),

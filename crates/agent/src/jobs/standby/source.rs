@@ -10,7 +10,7 @@ use wire::source::{SOURCE_CA_FILE, SOURCE_CONFIG_FILE, SourceConfig, SourceTls};
 use crate::error::CommandError;
 use crate::options::Options;
 use crate::sql::catalog::{self, Catalog};
-use crate::sql::session::{SqlError, column_text};
+use crate::sql::session::{SqlError, first_text};
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// mysql_async skips the host name check only if the error's text contains `NotValidForName`. The
@@ -35,8 +35,8 @@ impl Source {
             Ok(json) => serde_json::from_slice(&json)
                 .map_err(|_| CommandError::Failed(format!("{SOURCE_CONFIG_FILE} is invalid")))?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                return Err(CommandError::Failed(
-                    "the source's connection settings have not reached the Pod yet".to_owned(),
+                return Err(CommandError::failed(
+                    "the source's connection settings have not reached the Pod yet",
                 ));
             }
             Err(source) => {
@@ -155,7 +155,7 @@ impl SourceSession {
         let rows = self
             .query(&format!("SELECT @@global.{variable} AS gtids"))
             .await?;
-        let text = rows.first().and_then(|row| column_text(row, "gtids"));
+        let text = first_text(&rows, "gtids");
         let gtids = text.and_then(|text| text.parse().ok());
         gtids.ok_or_else(|| CommandError::Failed(format!("{} has no valid {variable}", self.name)))
     }

@@ -196,8 +196,8 @@ async fn execute(target: &mut Session, statement: &str) -> Result<Result<(), u16
     match result.as_ref().map_err(SqlError::code) {
         Ok(_) => Ok(Ok(())),
         Err(Some(code)) => Ok(Err(code)),
-        Err(None) => Err(CommandError::Failed(
-            "lost the connection to the temporary server while copying accounts".to_owned(),
+        Err(None) => Err(CommandError::failed(
+            "lost the connection to the temporary server while copying accounts",
         )),
     }
 }

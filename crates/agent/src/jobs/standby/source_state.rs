@@ -10,7 +10,7 @@ use wire::{MESSAGE_BYTES_MAX, source as reported};
 
 use super::source::SourceSession;
 use crate::error::CommandError;
-use crate::sql::session::column_text;
+use crate::sql::session::{column_text, first_text};
 
 const LAG_STEP_SECONDS: u64 = 10;
 
@@ -36,7 +36,7 @@ pub(super) async fn query_identity(source: &mut SourceSession) -> Result<String,
 pub(super) async fn query_gtids(source: &mut SourceSession) -> Result<SourceGtids, CommandError> {
     let query = "SELECT @@global.server_uuid AS uuid, @@global.gtid_owned AS owned";
     let rows = source.query(query).await?;
-    let text = |name| rows.first().and_then(|row| column_text(row, name));
+    let text = |name| first_text(&rows, name);
     let uuid: Option<Uuid> = text("uuid").and_then(|text| text.parse().ok());
     let invalid = |name| CommandError::Failed(format!("the source has no valid {name}"));
     Ok(SourceGtids {

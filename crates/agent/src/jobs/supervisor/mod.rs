@@ -14,7 +14,7 @@ use nix::sys::signal::Signal;
 use tokio::time::sleep;
 use wire::{MysqldExit, MysqldState, RecordRevision};
 
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::jobs::maintenance::accounts::missing_row_statements;
 use crate::jobs::poller::{self, Poller};
 use crate::jobs::semisync::external_replicas;
@@ -42,10 +42,7 @@ pub(crate) fn start_mysqld(
 ) -> Result<(), CommandError> {
     let version = revision.version;
     let _guard = lock(&agent.mysqld_slot.start_lock);
-    let record = agent
-        .record_store
-        .get()
-        .ok_or_else(CommandError::volume_unavailable)?;
+    let record = agent.record_store.require()?;
     if record.seen.version != version {
         return Err(CommandError::superseded(record.seen.version));
     }
@@ -65,25 +62,16 @@ pub(crate) fn start_mysqld(
         let file = agent.options.run_dir.join(ADMIN_PASSWORD_FILE);
         init_file::write_secret(&file, &administrator)
     });
-    written.map_err(|source| CommandError::Io {
-        operation: "write the init file",
-        source,
-    })?;
+    written.map_err(failed_to("write the init file"))?;
     let oom_kills = OomKillCount::read(&agent.options);
-    let config = ServerConfig::prepare(&agent.options).map_err(|source| CommandError::Io {
-        operation: "prepare my.cnf",
-        source,
-    })?;
+    let config = ServerConfig::prepare(&agent.options).map_err(failed_to("prepare my.cnf"))?;
     let child = agent
         .children
         .spawn_server(
             &login.socket,
             &mut settings::server_command(&agent.options, record.acknowledge, &file),
         )
-        .map_err(|source| CommandError::Io {
-            operation: "start mysqld",
-            source,
-        })?;
+        .map_err(failed_to("start mysqld"))?;
     tracing::info!(pid = child.pid(), version, "mysqld started");
     let running = Arc::new(RunningMysqld::new(child, login, record.peers));
     *lock(&running.binlog) = LiveBinlog::from_volume(&agent.published.get().volume)
@@ -137,14 +125,11 @@ async fn handle_exit(
         let runtime = lock(&running.state);
         (runtime.startup_complete, runtime.serving)
     };
+    let failures = &agent.mysqld_slot.failed_starts;
     let failed_starts = if startup_complete {
         0
     } else {
-        agent
-            .mysqld_slot
-            .failed_starts
-            .fetch_add(1, Ordering::Relaxed)
-            + 1
+        failures.fetch_add(1, Ordering::Relaxed) + 1
     };
     running.child.log.read_to_end().await;
     // Even an interrupted shutdown confirms waiting commits (fact 5).
@@ -250,10 +235,10 @@ pub(super) async fn reserve_connections(
             .and_then(|row| column_text(row, name)?.parse().ok())
     };
     let (Some(max), Some(limit)) = (number("most"), configured.or(number("one"))) else {
-        return Err(SqlError::UnexpectedResult {
-            statement: statement.to_owned(),
-            detail: "the connection limits are not numeric".to_owned(),
-        });
+        return Err(SqlError::unexpected(
+            statement,
+            "the connection limits are not numeric",
+        ));
     };
     let limit = max_user_connections(max, limit);
     session
@@ -282,10 +267,7 @@ async fn complete_startup(
         // This must be persisted before continuing. Otherwise the next start would reset relay logs
         // that hold acknowledged transactions.
         let amended = agent.record_store.update(|record| record.cloned = false);
-        amended.map_err(|error| SqlError::UnexpectedResult {
-            statement: "RESET REPLICA ALL".to_owned(),
-            detail: error.to_string(),
-        })?;
+        amended.map_err(|error| SqlError::unexpected("RESET REPLICA ALL", error))?;
     }
     standby::channel::remove_stopped(&mut session).await?;
     persist_purged_gtids(&agent.record_store, &mut session).await?;
@@ -334,10 +316,7 @@ async fn persist_purged_gtids(
     let remembered = record_store.update(|record| record.unlogged = record.unlogged.union(&purged));
     remembered
         .map(drop)
-        .map_err(|error| SqlError::UnexpectedResult {
-            statement: statement.to_owned(),
-            detail: error.to_string(),
-        })
+        .map_err(|error| SqlError::unexpected(statement, error))
 }
 
 #[cfg(test)]

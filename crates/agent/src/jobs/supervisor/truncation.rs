@@ -18,22 +18,17 @@ pub(crate) async fn verify_truncation(
 ) -> Result<(), SqlError> {
     const EXECUTED: &str = "SELECT @@global.gtid_executed AS executed";
     let agent_dir = &options.agent_dir;
-    let failed = |detail: String| SqlError::UnexpectedResult {
-        statement: EXECUTED.to_owned(),
-        detail,
-    };
-    let Some(marker) =
-        record::read_rollback_marker(agent_dir).map_err(|error| failed(error.to_string()))?
-    else {
+    let failed = |error: record::AgentRecordError| SqlError::unexpected(EXECUTED, error);
+    let Some(marker) = record::read_rollback_marker(agent_dir).map_err(failed)? else {
         return Ok(());
     };
     let executed = session
         .query_gtids(EXECUTED, "executed")
         .await?
-        .ok_or_else(|| failed("no rows returned".to_owned()))?;
+        .ok_or_else(|| SqlError::unexpected(EXECUTED, "no rows returned"))?;
     let remaining = executed.subtract(&marker.kept);
     if remaining.is_empty() && marker.method == RollbackMethod::Trim {
-        record::remove_rollback_marker(agent_dir).map_err(|error| failed(error.to_string()))?;
+        record::remove_rollback_marker(agent_dir).map_err(failed)?;
         published.publish(|state| {
             if let VolumeState::Data { on_disk } = &mut state.volume {
                 on_disk.rollback = None;
@@ -49,9 +44,8 @@ pub(crate) async fn verify_truncation(
         fallback_reason: reason.clone(),
         ..marker
     };
-    record::write_rollback_marker(agent_dir, &discard)
-        .map_err(|error| failed(error.to_string()))?;
+    record::write_rollback_marker(agent_dir, &discard).map_err(failed)?;
     tracing::error!(reason = %reason, "rollback failed; killing mysqld to re-clone the instance");
     running.child.kill().await;
-    Err(failed(reason))
+    Err(SqlError::unexpected(EXECUTED, reason))
 }

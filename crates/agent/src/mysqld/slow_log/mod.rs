@@ -128,36 +128,21 @@ fn log_entry(limiter: &mut RateLimiter, entry: &SlowLogEntry) {
     if !limiter.try_acquire(Instant::now()) {
         return;
     }
-    let SlowLogEntry {
-        mysqld_time,
-        user,
-        host,
-        mysqld_thread,
-        query_time_seconds,
-        lock_time_seconds,
-        rows_sent,
-        rows_examined,
-        details,
-        schema,
-        statement,
-        statement_bytes,
-    } = entry;
-    let cut = statement.is_truncated();
     tracing::info!(
         target: "mysqld.slow",
-        query_time_seconds,
-        lock_time_seconds,
-        rows_sent,
-        rows_examined,
-        user,
-        host,
-        schema = schema.as_deref(),
-        statement = statement.text(),
-        statement_bytes,
-        cut,
-        mysqld_time,
-        mysqld_thread,
-        details = details.as_deref(),
+        query_time_seconds = entry.query_time_seconds,
+        lock_time_seconds = entry.lock_time_seconds,
+        rows_sent = entry.rows_sent,
+        rows_examined = entry.rows_examined,
+        user = entry.user,
+        host = entry.host,
+        schema = entry.schema.as_deref(),
+        statement = entry.statement.text(),
+        statement_bytes = entry.statement_bytes,
+        cut = entry.statement.is_truncated(),
+        mysqld_time = entry.mysqld_time,
+        mysqld_thread = entry.mysqld_thread,
+        details = entry.details.as_deref(),
         "slow query"
     );
 }

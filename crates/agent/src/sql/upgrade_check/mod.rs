@@ -235,8 +235,8 @@ fn required(row: &Row, column: &str) -> Result<String, SqlError> {
 }
 
 fn missing(column: &str) -> SqlError {
-    SqlError::UnexpectedResult {
-        statement: "the upgrade check".to_owned(),
-        detail: format!("the column {column} has no valid value"),
-    }
+    SqlError::unexpected(
+        "the upgrade check",
+        format!("the column {column} has no valid value"),
+    )
 }

@@ -9,7 +9,7 @@ use std::{
 
 use wire::{RollbackArchive, RollbackArchiveListing};
 
-use super::ArchiveError;
+use super::{ArchiveError, io_error};
 use crate::volume::durable;
 
 pub(super) const MANIFEST_FILE: &str = "manifest.json";
@@ -24,10 +24,7 @@ impl ArchiveLock {
     /// Blocks until the lock is free. It is only held briefly.
     pub(super) fn acquire(archive_dir: &Path) -> Result<Self, ArchiveError> {
         let path = archive_dir.with_extension("lock");
-        let failed = |source| ArchiveError::Io {
-            path: path.clone(),
-            source,
-        };
+        let failed = io_error(&path);
         if let Some(parent) = path.parent() {
             fs::create_dir_all(parent).map_err(failed)?;
         }
@@ -49,17 +46,14 @@ pub(super) fn write_manifest(
 ) -> Result<(), ArchiveError> {
     let directory = archive_dir.join(&manifest.name);
     let path = directory.join(MANIFEST_FILE);
-    let io_error = |source| ArchiveError::Io {
-        path: path.clone(),
-        source,
-    };
+    let failed = io_error(&path);
     let before = read_manifest(&directory).and_then(|archive| archive.at_seconds);
     let manifest = RollbackArchive {
         at_seconds: before.or_else(|| unix_seconds(SystemTime::now())),
         ..manifest
     };
-    durable::write(&path, &serde_json::to_vec_pretty(&manifest)?).map_err(io_error)?;
-    durable::sync_tree(archive_dir).map_err(io_error)
+    durable::write(&path, &serde_json::to_vec_pretty(&manifest)?).map_err(failed)?;
+    durable::sync_tree(archive_dir).map_err(failed)
 }
 
 /// Returns `None` if the manifest is missing or unreadable.

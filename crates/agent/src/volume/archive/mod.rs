@@ -34,6 +34,13 @@ pub(crate) enum ArchiveError {
     Encode(#[from] serde_json::Error),
 }
 
+fn io_error(path: &Path) -> impl Fn(io::Error) -> ArchiveError + Copy {
+    move |source| ArchiveError::Io {
+        path: path.to_owned(),
+        source,
+    }
+}
+
 /// The server, retained GTIDs and method of a rollback.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RollbackMetadata<'a> {
@@ -45,21 +52,15 @@ pub(crate) struct RollbackMetadata<'a> {
 
 impl RollbackMetadata<'_> {
     fn manifest(&self, name: String, rolled_back: &GtidSet, bytes: u64) -> RollbackArchive {
-        let Self {
-            uuid,
-            epoch,
-            kept,
-            reason,
-        } = *self;
         RollbackArchive {
             name,
-            uuid,
-            epoch,
+            uuid: self.uuid,
+            epoch: self.epoch,
             gtids: rolled_back.clone(),
             bytes,
             at_seconds: None,
-            kept: kept.clone(),
-            reason,
+            kept: self.kept.clone(),
+            reason: self.reason,
         }
     }
 
@@ -86,10 +87,7 @@ pub(crate) fn archive_logs(
     logs: LogSelection,
 ) -> Result<(), ArchiveError> {
     let _lock = ArchiveLock::acquire(archive_dir)?;
-    let failed = |path: &Path| {
-        let path = path.to_owned();
-        move |source| ArchiveError::Io { path, source }
-    };
+
     let files = logs_to_archive(datadir, on_disk, rolled_back, logs)?;
     let (name, directory) = choose_directory(
         archive_dir,
@@ -97,16 +95,16 @@ pub(crate) fn archive_logs(
         rolled_back,
         |directory| are_absent_or_linked(directory, &files),
     )?;
-    fs::create_dir_all(&directory).map_err(failed(&directory))?;
+    fs::create_dir_all(&directory).map_err(io_error(&directory))?;
     let mut bytes = 0;
     for path in files {
         let target = destination_path(&directory, &path);
         match fs::hard_link(&path, &target) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-            Err(source) => return Err(failed(&path)(source)),
+            Err(source) => return Err(io_error(&path)(source)),
         }
-        bytes += fs::metadata(&target).map_err(failed(&target))?.size();
+        bytes += fs::metadata(&target).map_err(io_error(&target))?.size();
     }
     write_manifest(archive_dir, metadata.manifest(name, rolled_back, bytes))
 }
@@ -119,23 +117,20 @@ pub(crate) fn archive_binlog_range(
     range: &TruncationRange,
 ) -> Result<(), ArchiveError> {
     let _lock = ArchiveLock::acquire(archive_dir)?;
-    let failed = |path: &Path| {
-        let path = path.to_owned();
-        move |source| ArchiveError::Io { path, source }
-    };
+
     let (name, directory) = choose_directory(
         archive_dir,
         &metadata.archive_name(),
         &range.gtids,
         |directory| is_absent_or_a_copy(binlog, range, &destination_path(directory, binlog)),
     )?;
-    fs::create_dir_all(&directory).map_err(failed(&directory))?;
+    fs::create_dir_all(&directory).map_err(io_error(&directory))?;
     let target = destination_path(&directory, binlog);
     if !target.exists() {
-        let copy = read_binlog_range(binlog, range).map_err(failed(binlog))?;
-        durable::write_from(&target, copy).map_err(failed(&target))?;
+        let copy = read_binlog_range(binlog, range).map_err(io_error(binlog))?;
+        durable::write_from(&target, copy).map_err(io_error(&target))?;
     }
-    let bytes = fs::metadata(&target).map_err(failed(&target))?.size();
+    let bytes = fs::metadata(&target).map_err(io_error(&target))?.size();
     write_manifest(archive_dir, metadata.manifest(name, &range.gtids, bytes))
 }
 
@@ -152,10 +147,7 @@ fn is_absent_or_a_copy(
     range: &TruncationRange,
     target: &Path,
 ) -> Result<bool, ArchiveError> {
-    let failed = |source| ArchiveError::Io {
-        path: target.to_owned(),
-        source,
-    };
+    let failed = io_error(target);
     let existing = match File::open(target) {
         Ok(existing) => existing,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(true),
@@ -208,29 +200,22 @@ fn has_compatible_manifest(directory: &Path, rolled_back: &GtidSet) -> Result<bo
         Ok(content) => Ok(serde_json::from_slice::<RollbackArchive>(&content)
             .is_ok_and(|archive| archive.gtids == *rolled_back)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
-        Err(source) => Err(ArchiveError::Io {
-            path: manifest,
-            source,
-        }),
+        Err(source) => Err(io_error(&manifest)(source)),
     }
 }
 
 fn are_absent_or_linked(directory: &Path, files: &[PathBuf]) -> Result<bool, ArchiveError> {
-    let io_error = |path: &Path, source| ArchiveError::Io {
-        path: path.to_owned(),
-        source,
-    };
     for path in files {
         let target = destination_path(directory, path);
         match fs::symlink_metadata(&target) {
             Ok(existing) => {
-                let original = fs::metadata(path).map_err(|source| io_error(path, source))?;
+                let original = fs::metadata(path).map_err(io_error(path))?;
                 if (existing.dev(), existing.ino()) != (original.dev(), original.ino()) {
                     return Ok(false);
                 }
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(source) => return Err(io_error(&target, source)),
+            Err(source) => return Err(io_error(&target)(source)),
         }
     }
     Ok(true)
@@ -245,21 +230,18 @@ fn logs_to_archive(
     logs: LogSelection,
 ) -> Result<Vec<PathBuf>, VolumeScanError> {
     let mut files = read_log_index(datadir, layout::RELAY_LOG_BASENAME)?;
-    match logs {
-        LogSelection::Relay => {}
-        LogSelection::All => {
-            let binlogs = read_log_index(datadir, layout::BINLOG_BASENAME)?;
-            let held = on_disk
-                .last_binlogs
-                .iter()
-                .fold(on_disk.relay.clone(), |held, file| held.union(&file.gtids));
-            let old = if held.contains(rolled_back) {
-                binlogs.len().saturating_sub(2)
-            } else {
-                0
-            };
-            files.extend(binlogs.into_iter().skip(old));
-        }
+    if logs == LogSelection::All {
+        let binlogs = read_log_index(datadir, layout::BINLOG_BASENAME)?;
+        let held = on_disk
+            .last_binlogs
+            .iter()
+            .fold(on_disk.relay.clone(), |held, file| held.union(&file.gtids));
+        let old = if held.contains(rolled_back) {
+            binlogs.len().saturating_sub(2)
+        } else {
+            0
+        };
+        files.extend(binlogs.into_iter().skip(old));
     }
     Ok(files)
 }

@@ -48,16 +48,12 @@ pub(super) fn add_mysql_metrics(text: &mut MetricsEncoder, stats: Option<&MysqlS
     let up = u8::from(stats.is_some());
     text.gauge("mysql_up", "1 if mysqld responds to queries", up);
     let Some(stats) = stats else { return };
-    let MysqlStats {
-        status,
-        variables,
-        replica,
-    } = stats;
-    for (name, value) in numeric_values(status) {
+
+    for (name, value) in numeric_values(&stats.status) {
         add_status(text, &name, value);
     }
-    add_variables(text, variables);
-    if let Some(replica) = replica {
+    add_variables(text, &stats.variables);
+    if let Some(replica) = &stats.replica {
         add_replica_status(text, replica);
     }
 }

@@ -19,7 +19,7 @@ use wire::{
 use super::source::SourceSession;
 use crate::error::CommandError;
 use crate::sql::catalog::{Catalog, QUERY_TIMEOUT};
-use crate::sql::session::{SqlError, column_text};
+use crate::sql::session::{SqlError, first_text, variables_of};
 use accounts::Accounts;
 use report::{Finding, Report};
 use settings::Retention;
@@ -82,12 +82,10 @@ impl SourceFacts {
     /// Omits what the account may not read, so that the other obstacles are still found.
     pub(crate) async fn query(source: &mut SourceSession) -> Result<Self, CommandError> {
         let variables = source.query(VARIABLES_QUERY).await?;
-        let variables = variables
-            .iter()
-            .filter_map(|row| column_text(row, "Variable_name").zip(column_text(row, "Value")));
+
         let grants = source.query_texts("SHOW GRANTS").await?;
         let mut facts = Self {
-            variables: variables.collect(),
+            variables: variables_of(&variables),
             privileges: grants.iter().flat_map(|it| global_privileges(it)).collect(),
             hidden_databases: grants.iter().filter_map(|it| hidden_database(it)).collect(),
             plugins: source.query_texts(PLUGINS_QUERY).await?,
@@ -100,8 +98,8 @@ impl SourceFacts {
                 "SHOW MASTER STATUS"
             };
             let status = source.query(statement).await?;
-            let filters = ["Binlog_Do_DB", "Binlog_Ignore_DB"]
-                .map(|column| status.first().and_then(|row| column_text(row, column)));
+            let filters =
+                ["Binlog_Do_DB", "Binlog_Ignore_DB"].map(|column| first_text(&status, column));
             facts.has_binlog_filter = filters.iter().flatten().any(|it| !it.is_empty());
         }
         Ok(facts)

@@ -8,7 +8,7 @@ use wire::source::SourceState;
 use super::report::{Finding, Report};
 use super::standby::{Extensions, LiveStandby, Standby};
 use super::{SourceFacts, check_running, query_variables};
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::jobs::standby::source::Source;
 use crate::mysqld::credentials::Credentials;
 use crate::mysqld::my_cnf;
@@ -93,10 +93,7 @@ async fn check(
     running: &RunningMysqld,
     rejected_app: &mut Option<Credentials>,
 ) -> Result<Report, CommandError> {
-    let file = my_cnf::read_selected(options).map_err(|source| CommandError::Io {
-        operation: "read my.cnf",
-        source,
-    })?;
+    let file = my_cnf::read_selected(options).map_err(failed_to("read my.cnf"))?;
     let mut local = Session::lazy(running.login.clone());
     let app = Credentials::read(&options.app_dir).ok();
     let mut accepts_app_password = false;

@@ -14,7 +14,7 @@ use super::logical_copy;
 use super::preflight::warnings::Publisher;
 use super::preflight::{SourceFacts, Standby, check_seed};
 use super::source::Source;
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::mysqld::credentials::Credentials;
 use crate::mysqld::my_cnf;
 use crate::mysqld::settings::parse_version;
@@ -120,10 +120,7 @@ async fn check(agent: &Agent, warnings: &mut Publisher<'_>) -> Result<SeedPlan, 
     let source = Source::read(&agent.options)?;
     let standby = read_standby(agent)
         .await
-        .map_err(|source| CommandError::Io {
-            operation: "read mysqld's version and settings",
-            source,
-        })?;
+        .map_err(failed_to("read mysqld's version and settings"))?;
     let mut session = source.connect().await?;
     let facts = SourceFacts::query(&mut session).await?;
     let report = check_seed(&mut session, &facts, &source.config, &standby).await?;
