@@ -9,7 +9,6 @@ use crate::volume::archive::ArchiveError;
 use crate::volume::record::AgentRecordError;
 use crate::volume::truncation::TruncationError;
 
-/// A command was refused or failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CommandError {
     #[error("{message}")]
@@ -52,6 +51,10 @@ impl CommandError {
 
     pub(crate) fn job_in_progress(job: &wire::JobProgress) -> Self {
         Self::wrong_state(format!("a {} job is in progress: {}", job.kind, job.stage))
+    }
+
+    pub(crate) fn not_writable() -> Self {
+        Self::wrong_state("the instance is not a writable primary")
     }
 
     pub(crate) fn volume_unavailable() -> Self {

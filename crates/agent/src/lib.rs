@@ -72,7 +72,6 @@ pub fn install(destination: &Path) -> ExitCode {
     }
 }
 
-/// Scans the data directory of a stopped mysqld.
 pub fn scan_data_directory(datadir: &Path, agent_dir: &Path) -> wire::VolumeState {
     volume::on_disk::scan_volume(
         datadir,

@@ -49,7 +49,6 @@ impl Program {
     }
 }
 
-/// A database and its stored programs.
 pub(crate) struct Database<'a> {
     pub(crate) name: &'a str,
     pub(crate) programs: &'a [Program],

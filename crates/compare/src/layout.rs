@@ -7,7 +7,6 @@ use crate::server::{Error, Row, Server};
 /// What a value without a length counts toward the load limit.
 const FIXED_BYTES: usize = 8;
 
-/// A table or view.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TableName {
     pub(crate) database: String,
@@ -217,7 +216,6 @@ enum Edge {
     Through,
 }
 
-/// A value of the key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Bound {
     literals: Vec<String>,
@@ -231,7 +229,6 @@ pub(crate) struct Range {
     pub(crate) through: Option<Bound>,
 }
 
-/// How to read one table.
 #[derive(Debug)]
 pub(crate) struct Layout {
     name: TableName,
@@ -247,12 +244,8 @@ impl Layout {
             "SELECT column_name, data_type, character_set_name, collation_name, extra \
              FROM information_schema.columns WHERE {table} ORDER BY ordinal_position"
         );
-        let columns: Vec<_> = server
-            .query(&query)
-            .await?
-            .iter()
-            .map(Column::new)
-            .collect();
+        let rows = server.query(&query).await?;
+        let columns: Vec<_> = rows.iter().map(Column::new).collect();
         let query = format!(
             "SELECT index_name, column_name, non_unique, nullable, sub_part, collation \
              FROM information_schema.statistics WHERE {table} AND index_type='BTREE' \
@@ -288,7 +281,6 @@ impl Layout {
         }
     }
 
-    /// The approximate size of a row.
     pub(crate) fn row_bytes(&self) -> String {
         let stored = self.columns.iter().filter(|it| !it.is_virtual);
         let mut terms: Vec<_> = stored.filter_map(Column::length).collect();

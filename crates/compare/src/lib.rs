@@ -42,7 +42,6 @@ enum Task {
     Table(TableName),
 }
 
-/// The progress within a table.
 #[derive(Debug, Default)]
 struct TableScan {
     /// `None` until the definitions are compared, and after an error.
@@ -77,12 +76,10 @@ impl Comparer {
         }
     }
 
-    /// The findings so far.
     pub fn report(&self) -> &Report {
         &self.report
     }
 
-    /// Whether the report is final.
     pub fn is_finished(&self) -> bool {
         self.tasks.is_empty() || self.report.is_full()
     }

@@ -28,13 +28,11 @@ fn tokenize(text: &[u8], sql_mode: &str) -> Vec<String> {
         .collect()
 }
 
-/// The body of a stored program.
 pub(crate) fn program(body: &[u8], sql_mode: &str) -> String {
     let text = tokenize(body, sql_mode).join(" ");
     text.trim_end_matches([';', ' ']).to_owned()
 }
 
-/// The name of a character set or collation.
 pub(crate) fn collation(name: &str) -> String {
     name.replace("utf8mb3", "utf8")
 }

@@ -13,7 +13,6 @@ pub(crate) const EXISTENCE: &str = "";
 /// An object's description, such as "table `d`.`t`", and one of its aspects, such as "indexes".
 pub(crate) type Aspect = (String, &'static str);
 
-/// Collects what one server says about some objects.
 #[derive(Default)]
 pub(crate) struct Objects(pub(crate) Digests<Aspect>);
 
@@ -33,7 +32,6 @@ impl Objects {
     }
 }
 
-/// Returns one description for each object that differs.
 pub(crate) fn describe(different: &BTreeMap<Aspect, Pair>) -> Vec<String> {
     let aspects: Vec<_> = different.iter().collect();
     let objects = aspects.chunk_by(|(a, _), (b, _)| a.0 == b.0);

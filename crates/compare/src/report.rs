@@ -4,7 +4,6 @@
 const DIFFERENCES_MAX: usize = 20;
 const OMISSIONS_MAX: usize = 20;
 
-/// The findings so far.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Report {
     /// How the standby differs from the source, such as "table `d`.`t` is missing".

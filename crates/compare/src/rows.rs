@@ -20,7 +20,6 @@ const BUCKETS: u64 = 32_768;
 /// The most rows that a statement selects by their IDs.
 const LISTED_IDS_MAX: usize = 2048;
 
-/// The position in a table.
 #[derive(Debug)]
 pub(crate) struct Cursor {
     after: Option<Bound>,
@@ -57,7 +56,6 @@ impl Cursor {
     }
 }
 
-/// The result for one range.
 #[derive(Debug, Default)]
 pub(crate) struct Outcome {
     pub(crate) rows: u64,
@@ -141,7 +139,6 @@ async fn read_digests(server: &mut Server, query: &str) -> Result<Digests<u64>, 
     }
 }
 
-/// The checksums of groups of rows.
 struct Groups<'a> {
     layout: &'a Layout,
     /// The FROM and WHERE clauses.

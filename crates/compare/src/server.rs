@@ -23,7 +23,6 @@ const SESSION_SETTINGS: &str = "SET NAMES utf8mb4 COLLATE utf8mb4_general_ci, SE
 const SHOW_GENERATED_KEYS: &str =
     "/*!80030 , show_gipk_in_create_table_and_information_schema=1 */";
 
-/// One of the two servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Side {
     /// The server that was copied.
@@ -57,13 +56,12 @@ pub enum Error {
 impl Error {
     /// The server's error number.
     pub(crate) fn code(&self) -> Option<u16> {
-        let Self::Query(_, error) = self else {
-            return None;
-        };
-        let mysql_async::Error::Server(error) = &**error else {
-            return None;
-        };
-        Some(error.code)
+        if let Self::Query(_, error) = self
+            && let mysql_async::Error::Server(error) = &**error
+        {
+            return Some(error.code);
+        }
+        None
     }
 
     /// Whether the account may not read a database, table or column.

@@ -56,7 +56,6 @@ struct Suspect {
     changes: u32,
 }
 
-/// The items that have not agreed in any attempt.
 pub(crate) struct Mismatches<K> {
     suspects: BTreeMap<K, Suspect>,
     pub(crate) different: BTreeMap<K, Pair>,
@@ -112,7 +111,6 @@ fn pair_of<K: Ord>(read: &[Digests<K>; 2], key: &K) -> Pair {
     read.each_ref().map(|digests| digests.get(key).copied())
 }
 
-/// Returns each item that differs between two reads.
 pub(crate) fn unequal<K: Ord>(read: &[Digests<K>; 2]) -> impl Iterator<Item = (&K, Pair)> {
     let [source, standby] = read;
     let extra = standby.keys().filter(|key| !source.contains_key(key));
@@ -120,7 +118,6 @@ pub(crate) fn unequal<K: Ord>(read: &[Digests<K>; 2]) -> impl Iterator<Item = (&
     pairs.filter(|(_, pair)| pair[0] != pair[1])
 }
 
-/// One connection to each server.
 pub struct Servers {
     pub(crate) source: Server,
     pub(crate) standby: Server,
@@ -141,7 +138,6 @@ impl Servers {
         })
     }
 
-    /// Logs out of both servers.
     pub async fn close(self) {
         tokio::join!(self.source.close(), self.standby.close());
     }

@@ -103,9 +103,8 @@ pub(crate) fn without_counter(create: &[u8]) -> Vec<u8> {
 }
 
 pub(crate) async fn show_table(server: &mut Connection, name: &str) -> Result<Vec<u8>, Error> {
-    let row = server
-        .query_one(&format!("SHOW CREATE TABLE {name}"))
-        .await?;
+    let query = format!("SHOW CREATE TABLE {name}");
+    let row = server.query_one(&query).await?;
     Ok(bytes(&row, 1).unwrap_or_default().to_vec())
 }
 
@@ -118,11 +117,8 @@ async fn read_databases(source: &mut Connection) -> Result<Vec<Database>, Error>
     let mut databases = Vec::new();
     for [name, collation, options] in source.query(&query).await?.iter().map(texts) {
         let name = quote::identifier(&name);
-        let [_, create] = texts(
-            &source
-                .query_one(&format!("SHOW CREATE DATABASE {name}"))
-                .await?,
-        );
+        let query = format!("SHOW CREATE DATABASE {name}");
+        let [_, create] = texts(&source.query_one(&query).await?);
         databases.push(Database {
             name,
             create,
@@ -165,15 +161,7 @@ async fn read_tables(
          WHERE table_schema NOT IN {WITHOUT_TABLES} ORDER BY ordinal_position"
     );
     for row in source.query(&query).await? {
-        let [
-            database,
-            table,
-            name,
-            data_type,
-            character_set,
-            extra,
-            default,
-        ] = texts(&row);
+        let [database, table, name, data_type, charset, extra, default] = texts(&row);
         let Some(table) = tables.get_mut(&qualified(&database, &table)) else {
             continue;
         };
@@ -182,7 +170,7 @@ async fn read_tables(
             table.has_generated_column = true;
             continue;
         }
-        let column = Column::new(name, data_type, character_set);
+        let column = Column::new(name, data_type, charset);
         if !extra.contains("DEFAULT_GENERATED") {
             correct_default(source, table, &column, &default).await?;
         }
@@ -295,10 +283,8 @@ async fn read_programs(source: &mut Connection) -> Result<Vec<Program>, Error> {
         );
         for [kind, database, name, created] in source.query(&query).await?.iter().map(texts) {
             let name = qualified(&database, &name);
-            let shown = match source
-                .query_one(&format!("SHOW CREATE {kind} {name}"))
-                .await
-            {
+            let query = format!("SHOW CREATE {kind} {name}");
+            let shown = match source.query_one(&query).await {
                 Ok(row) => Some(row),
                 // It is broken, and the target will reject the empty statement.
                 Err(error) if kind == "VIEW" && error.code().is_some() => None,

@@ -27,7 +27,6 @@ pub(crate) const TARGET_SETTINGS: &str = "SET NAMES utf8mb4, character_set_resul
      sql_select_limit=18446744073709551615, max_execution_time=0, transaction_read_only=0, \
      sql_quote_show_create=1, show_gipk_in_create_table_and_information_schema=1";
 
-/// Why a copy failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("{server} returned error {code}: {message}")]
@@ -124,6 +123,15 @@ impl Connection {
     pub(crate) async fn run(&mut self, statement: impl AsRef<[u8]>) -> Result<(), Error> {
         let request = self.conn.query_drop(statement.as_ref());
         self.peer.wait(request).await
+    }
+
+    /// Names `object` in an error.
+    pub(crate) async fn run_for(
+        &mut self,
+        object: &str,
+        statement: impl AsRef<[u8]>,
+    ) -> Result<(), Error> {
+        self.run(statement).await.map_err(|it| it.about(object))
     }
 
     pub(crate) async fn query(&mut self, statement: &str) -> Result<Vec<Row>, Error> {

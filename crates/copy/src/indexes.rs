@@ -85,10 +85,7 @@ async fn build_one(options: &Options<'_>, deferred: Deferred) -> Result<(), Erro
     let mut target = Connection::to_target(options).await?;
     // An expression in the table is evaluated as it is for applications.
     target.run("SET time_zone=DEFAULT").await?;
-    target
-        .run(&deferred.statement)
-        .await
-        .map_err(|it| it.about(&deferred.table))?;
+    target.run_for(&deferred.table, &deferred.statement).await?;
     target.run("SET time_zone='+00:00'").await?;
     let actual = show_table(&mut target, &deferred.table).await?;
     let indexes = |create: &[u8]| {

@@ -28,23 +28,18 @@ use snapshot::Snapshot;
 /// How often the definitions may change while a snapshot is being opened.
 const CATALOG_ATTEMPTS: usize = 5;
 
-/// What to copy, and how fast.
 pub struct Options<'a> {
-    /// The source's address and login.
     pub source: OptsBuilder,
     /// The login of a superuser on a server without user data and without a binary log.
     pub target: OptsBuilder,
     /// The most connections that read rows.
     pub readers: usize,
-    /// The connections that insert rows.
     pub loaders: usize,
     /// The most row data that is read each second.
     pub bytes_per_second: u64,
-    /// Receives the current step.
     pub report: &'a (dyn Fn(Progress) + Sync),
 }
 
-/// A copy whose snapshot is open.
 pub struct LogicalCopy<'a> {
     options: &'a Options<'a>,
     catalog: Catalog,

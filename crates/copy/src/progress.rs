@@ -13,14 +13,12 @@ use crate::Options;
 /// Each report causes a status update.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// What a copy is doing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Progress {
     /// A step without a measure of progress.
     Step(&'static str),
     /// No snapshot can be opened yet. The text has the cause and the action.
     Waiting(String),
-    /// Rows are being copied.
     Rows {
         /// The row data that has been read.
         bytes: u64,

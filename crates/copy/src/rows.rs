@@ -24,7 +24,6 @@ const DDL_ERRORS: [u16; 3] = [1146, 1054, 1412];
 /// A server shuts down, or an administrator has ended the statement or the session.
 const INTERRUPTIONS: [u16; 4] = [1053, 1317, 3169, 4031];
 
-/// One `INSERT` statement.
 struct Batch<'a> {
     table: &'a str,
     sql: Vec<u8>,
@@ -91,10 +90,7 @@ async fn load(
         let Some(batch) = batches.lock().await.recv().await else {
             return Ok(());
         };
-        target
-            .run(&batch.sql)
-            .await
-            .map_err(|it| it.about(batch.table))?;
+        target.run_for(batch.table, &batch.sql).await?;
         if target.conn.affected_rows() != batch.rows {
             let error = Error::Unexpected("the temporary server skipped rows".to_owned());
             return Err(error.about(batch.table));
@@ -122,7 +118,7 @@ impl<'a> Pipeline<'a> {
         options: &Options<'_>,
         snapshot: Snapshot,
     ) -> Result<Vec<String>, Error> {
-        let probe = snapshot.probe();
+        let probe = snapshot.probe;
         let mut readers = snapshot.readers;
         let mut lost = 0;
         while !self.tasks.lock().await.is_empty() {
@@ -146,12 +142,8 @@ impl<'a> Pipeline<'a> {
         }
         let describe =
             |table| format!("BIT or BLOB values in JSON columns of {table} (now strings)");
-        Ok(self
-            .inexact
-            .into_inner()
-            .into_iter()
-            .map(describe)
-            .collect())
+        let inexact = self.inexact.into_inner();
+        Ok(inexact.into_iter().map(describe).collect())
     }
 
     /// The inner error means that only this reader is lost.

@@ -8,10 +8,7 @@ const ER_TABLESPACE_MISSING: [u16; 2] = [1812, 3510];
 
 pub(crate) async fn create(target: &mut Connection, catalog: &mut Catalog) -> Result<(), Error> {
     for database in &catalog.databases {
-        target
-            .run(&database.create)
-            .await
-            .map_err(|it| it.about(&database.name))?;
+        target.run_for(&database.name, &database.create).await?;
     }
     for table in &catalog.tables {
         create_table(target, table)
@@ -139,10 +136,7 @@ pub(crate) async fn recompute_generated_columns(
     for table in tables.iter().filter(|it| it.has_generated_column) {
         if table.columns.iter().any(|it| it.data_type == "timestamp") {
             let rebuild = format!("ALTER TABLE {} FORCE", table.name);
-            target
-                .run(rebuild)
-                .await
-                .map_err(|it| it.about(&table.name))?;
+            target.run_for(&table.name, rebuild).await?;
             // An assigned column is exempt from ON UPDATE CURRENT_TIMESTAMP.
             let columns = table
                 .columns
@@ -150,10 +144,7 @@ pub(crate) async fn recompute_generated_columns(
                 .filter(|it| ["timestamp", "datetime"].contains(&&*it.data_type));
             let list: Vec<String> = columns.map(|it| format!("{0}={0}", it.name)).collect();
             let update = format!("UPDATE {} SET {}", table.name, list.join(","));
-            target
-                .run(update)
-                .await
-                .map_err(|it| it.about(&table.name))?;
+            target.run_for(&table.name, update).await?;
         }
     }
     target.run(TARGET_SETTINGS).await

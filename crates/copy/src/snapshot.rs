@@ -43,11 +43,10 @@ const PAUSE_WRITES: &str = "Pause the writes for a moment, or copy from a replic
 pub(crate) struct Snapshot {
     pub(crate) gtids: GtidSet,
     pub(crate) readers: Vec<Connection>,
-    probe: Probe,
+    pub(crate) probe: Probe,
 }
 
 /// Starts transactions.
-#[derive(Clone)]
 pub(crate) struct Probe(String);
 
 /// What a new transaction sees.
@@ -99,10 +98,6 @@ impl Probe {
 }
 
 impl Snapshot {
-    pub(crate) fn probe(&self) -> Probe {
-        self.probe.clone()
-    }
-
     pub(crate) async fn open(options: &Options<'_>) -> Result<Self, Error> {
         (options.report)(Progress::Step("opening a snapshot"));
         let connect = (0..options.readers.max(1)).map(|_| Connection::to_source(options));

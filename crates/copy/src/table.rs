@@ -25,7 +25,6 @@ enum Encoding {
     Json,
 }
 
-/// A column that is not generated.
 #[derive(Debug)]
 pub(crate) struct Column {
     /// Quoted.
@@ -104,7 +103,6 @@ pub(crate) struct Table {
 }
 
 impl Table {
-    /// The statement that creates the table on the target.
     pub(crate) fn exact_create(&self) -> Result<Vec<u8>, Error> {
         let mut create = self.create.clone();
         for (printed, exact) in &self.replacements {

@@ -17,7 +17,6 @@ const AMBIGUOUS_CHARACTER_SETS: &str = "big5|cp932|gb18030|gbk|sjis";
 /// The database and name of an object.
 type ObjectName = (String, String);
 
-/// Why a statement is not imported.
 enum Omission {
     /// Names what is skipped, in the plural.
     Skipped(&'static str),
@@ -54,7 +53,6 @@ impl<'a, R: BufRead> Adapter<'a, R> {
         }
     }
 
-    /// Returns the next statement to import.
     pub(crate) fn next_statement(&mut self) -> io::Result<Option<Statement>> {
         while let Some(mut statement) = self.reader.next_statement()? {
             self.line = statement.line;
@@ -76,6 +74,10 @@ impl<'a, R: BufRead> Adapter<'a, R> {
             self.report.add_obstacle(self.reader.line, message);
         }
         Ok(None)
+    }
+
+    fn add_trial(&mut self, subject: &str, mode: TrialMode, statement: &[u8]) {
+        self.trial.add(self.line, subject, mode, statement);
     }
 
     fn obstacle(&mut self, message: &str) {
@@ -166,11 +168,7 @@ impl<'a, R: BufRead> Adapter<'a, R> {
             (2..sql.len()).find(|index| sql.is(index - 2, "sql_mode") && sql.is(index - 1, "="))
         {
             let text = sql.value(value).to_ascii_uppercase();
-            self.reader.backslash = if text.contains("NO_BACKSLASH_ESCAPES") {
-                Backslash::Literal
-            } else {
-                Backslash::Escapes
-            };
+            self.reader.backslash = Backslash::in_mode(&text);
             // A default of MySQL 5.7 that later versions reject.
             let (removed, kept): (Vec<_>, Vec<_>) = text
                 .split(',')
@@ -184,12 +182,7 @@ impl<'a, R: BufRead> Adapter<'a, R> {
                     .add_change("NO_AUTO_CREATE_USER is removed from sql_mode.");
             }
         }
-        self.trial.add(
-            self.line,
-            "a SET statement",
-            TrialMode::Execute,
-            &sql.render(),
-        );
+        self.add_trial("a SET statement", TrialMode::Execute, &sql.render());
         Ok(())
     }
 
@@ -224,8 +217,7 @@ impl<'a, R: BufRead> Adapter<'a, R> {
                 self.drop_table(&table);
             }
         }
-        self.trial.add(
-            self.line,
+        self.add_trial(
             &format!("database {database}"),
             TrialMode::Parse,
             &sql.render(),
@@ -275,12 +267,7 @@ impl<'a, R: BufRead> Adapter<'a, R> {
             self.report.add_change(&format!("Table {name} {change}."));
         }
         let temporary = definition.as_temporary(sql, TRIAL_TABLE);
-        self.trial.add(
-            self.line,
-            &format!("table {name}"),
-            TrialMode::Execute,
-            &temporary,
-        );
+        self.add_trial(&format!("table {name}"), TrialMode::Execute, &temporary);
         Ok(())
     }
 
@@ -333,8 +320,7 @@ impl<'a, R: BufRead> Adapter<'a, R> {
                  log_bin_trust_function_creators in spec.config."
             ));
         }
-        self.trial
-            .add(self.line, &subject, TrialMode::Parse, &sql.render());
+        self.add_trial(&subject, TrialMode::Parse, &sql.render());
         Ok(())
     }
 

@@ -23,7 +23,6 @@ pub use target::{ExistingTables, Target};
 use adapt::Adapter;
 use script::{COMPLETION_MARKER, Script};
 
-/// The account that the mysql client logs in with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Account {
     /// The application account, with its database selected.
@@ -31,7 +30,6 @@ pub enum Account {
     Administrator,
 }
 
-/// What the mysql client printed.
 #[derive(Debug)]
 pub struct ClientOutput {
     pub stdout: String,

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Bounds the report for a file that is not a dump at all.
 const OBSTACLES_MAX: usize = 1000;
 
-/// What an import changes in a dump, and what prevents it.
 #[derive(Debug, Default)]
 pub struct Report {
     /// How the imported statements differ from the dump.

@@ -14,6 +14,14 @@ pub(crate) enum Backslash {
 }
 
 impl Backslash {
+    pub(crate) fn in_mode(sql_mode: &str) -> Self {
+        if sql_mode.contains("NO_BACKSLASH_ESCAPES") {
+            Self::Literal
+        } else {
+            Self::Escapes
+        }
+    }
+
     /// Returns the offset after the quote that closes a string or identifier.
     pub(crate) fn find_end(self, text: &[u8], quote: u8) -> Option<usize> {
         let escapes = self == Self::Escapes && quote != b'`';
@@ -39,12 +47,7 @@ pub(crate) fn quote_identifier(name: &str) -> String {
 /// Splits a `CREATE` statement that was written under `sql_mode` into words, quoted texts and
 /// single characters, without comments.
 pub fn tokenize<'a>(statement: &'a [u8], sql_mode: &str) -> Vec<&'a [u8]> {
-    let backslash = if sql_mode.contains("NO_BACKSLASH_ESCAPES") {
-        Backslash::Literal
-    } else {
-        Backslash::Escapes
-    };
-    let sql = Sql::parse(statement, backslash);
+    let sql = Sql::parse(statement, Backslash::in_mode(sql_mode));
     (0..sql.len()).map(|index| sql.token(index)).collect()
 }
 

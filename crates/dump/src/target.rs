@@ -114,7 +114,6 @@ impl Target {
     }
 }
 
-/// Decodes a field of the client's batch output.
 fn unescape(field: &str) -> String {
     let mut characters = field.chars();
     let decoded = std::iter::from_fn(|| match characters.next()? {

@@ -76,7 +76,6 @@ const OVERRIDES: &[(&str, &str)] = &[
     ("sql_generate_invisible_primary_key", "OFF"),
 ];
 
-/// Whether temporary servers ignore the instance's value of a variable.
 pub fn is_overridden(name: &str) -> bool {
     OVERRIDES.iter().any(|(known, _)| *known == name)
 }

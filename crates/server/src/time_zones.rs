@@ -2,7 +2,6 @@
 
 /// Prints the statements for [`ZONEINFO_DIR`]. It is installed beside mysqld, or in `PATH`.
 pub const CONVERTER: &str = "mysql_tzinfo_to_sql";
-/// The image's time zone database.
 pub const ZONEINFO_DIR: &str = "/usr/share/zoneinfo";
 /// Returns a row if the tables are filled.
 pub const LOADED_QUERY: &str = "SELECT 1 FROM mysql.time_zone LIMIT 1";

@@ -64,7 +64,6 @@ pub(crate) async fn bind(address: Option<IpAddr>, port: u16) -> io::Result<TcpLi
     }
 }
 
-/// Serves the API indefinitely.
 pub(crate) async fn serve(
     agent: Arc<Agent>,
     listener: TcpListener,
@@ -108,7 +107,6 @@ pub(crate) async fn serve(
     }
 }
 
-/// The routes available to each kind of client.
 #[derive(Clone)]
 struct Routers {
     operators: Router,
@@ -117,7 +115,6 @@ struct Routers {
     agent: Arc<Agent>,
 }
 
-/// The role of an authenticated client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ClientRole {
     Operator,

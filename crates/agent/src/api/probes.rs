@@ -36,7 +36,6 @@ struct ProbeState {
     sampler: StatsSampler,
 }
 
-/// Serves probes and metrics indefinitely.
 pub(crate) async fn serve(agent: Arc<Agent>, listener: TcpListener) -> Infallible {
     let sampler = StatsSampler::new();
     let router = Router::new()

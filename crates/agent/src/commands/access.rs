@@ -14,7 +14,7 @@ use crate::jobs::semisync::external_replicas;
 use crate::jobs::standby;
 use crate::operations::CommandSession;
 use crate::sql::accounts::{from_client_sessions, kill_clients};
-use crate::sql::session::first_text;
+use crate::sql::session::{column_texts, first_text};
 use crate::state::strictness::WritablePrimary;
 use crate::util::lock;
 
@@ -108,7 +108,6 @@ pub(crate) async fn enable_writes(
     Ok(CommandOutcome::Done)
 }
 
-/// Changes the required acknowledgements on the current primary.
 pub(crate) async fn change_required_acks(
     context: &mut CommandSession<'_>,
     revision: RecordRevision,
@@ -232,7 +231,6 @@ const LOCK_HOLDERS_QUERY: &str = "SELECT CONCAT('session ', processlist_id, ' of
 const OLDEST_TRANSACTIONS_QUERY: &str = "SELECT CONCAT('session ', trx_mysql_thread_id, ' since ', trx_started) AS who \
      FROM information_schema.innodb_trx ORDER BY trx_started LIMIT 3";
 
-/// Describes the blocking sessions for an error message.
 async fn describe_blocking_sessions(context: &mut CommandSession<'_>) -> String {
     for statement in [LOCK_HOLDERS_QUERY, OLDEST_TRANSACTIONS_QUERY] {
         match context.session.query(statement).await {
@@ -244,7 +242,6 @@ async fn describe_blocking_sessions(context: &mut CommandSession<'_>) -> String 
     "a session that has since released its locks".to_owned()
 }
 
-/// Enables client access on a replica.
 pub(crate) async fn enable_replica_reads(
     context: &mut CommandSession<'_>,
 ) -> Result<CommandOutcome, CommandError> {

@@ -21,7 +21,6 @@ const DONOR_QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 const DONOR_QUERY: &str = "SELECT @@global.server_uuid, @@global.collation_server, \
      @@global.character_set_filesystem LIMIT 1";
 
-/// Starts the clone as a background job.
 pub(crate) fn start_clone(
     agent: &Arc<Agent>,
     donor: &MysqlEndpoint,
@@ -69,7 +68,6 @@ async fn run_clone_job(agent: &Agent, instance: &MysqlEndpoint) -> Result<(), Co
     clone_and_install(agent, &donor).await
 }
 
-/// Checks that the donor has the server UUID given in the command.
 async fn verify_donor(
     options: &Options,
     donor: &MysqlEndpoint,

@@ -95,12 +95,9 @@ async fn commit_all(running: &RunningMysqld, gtids: &GtidSet) -> Result<(), Comm
 
 fn require_writable(running: &RunningMysqld) -> Result<(), CommandError> {
     if lock(&running.state).is_open_primary() {
-        Ok(())
-    } else {
-        Err(CommandError::wrong_state(
-            "the instance is not a writable primary",
-        ))
+        return Ok(());
     }
+    Err(CommandError::not_writable())
 }
 
 #[cfg(test)]

@@ -25,13 +25,10 @@ use crate::volume::durable;
 use crate::volume::live_binlog::LiveBinlog;
 use crate::volume::record::PersistedTopology;
 
-/// How long a command waits for the previous one to finish.
 const QUEUE_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Limit for refreshing the server state after a command.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Executes a command and returns its outcome with the resulting state.
 pub(crate) async fn handle_request(agent: &Arc<Agent>, request: CommandRequest) -> CommandResponse {
     let revision = request.revision;
     agent.published.stop_expediting();
@@ -236,7 +233,6 @@ async fn execute_command(
     }
 }
 
-/// Executes a command that needs a connection to mysqld.
 async fn execute_sql_command(
     agent: &Arc<Agent>,
     request: &CommandRequest,
@@ -319,7 +315,6 @@ fn renew_uuid(
     Ok(CommandOutcome::Done)
 }
 
-/// Requires a stopped mysqld, no running job and a complete data directory.
 fn check_start_preconditions(
     published: &PublishedState,
     mysqld_slot: &MysqldSlot,
@@ -341,7 +336,6 @@ fn check_start_preconditions(
     }
 }
 
-/// The command's wire name, for logging.
 fn command_name(command: &Command) -> &'static str {
     match command {
         Command::Initialise => "Initialise",

@@ -57,7 +57,6 @@ async fn restore_durable_commits(context: &mut CommandSession<'_>) -> Result<(),
     Ok(())
 }
 
-/// Fsyncs all binary logs and relay logs.
 fn sync_logs(datadir: &Path) -> std::io::Result<()> {
     for entry in std::fs::read_dir(datadir)? {
         let path = entry?.path();

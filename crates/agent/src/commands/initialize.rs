@@ -14,7 +14,6 @@ use crate::state::published::PublishedState;
 use crate::volume::durable;
 use crate::volume::live_binlog::LiveBinlog;
 
-/// Starts initialization as a background job.
 pub(crate) fn start_initialization(agent: &Arc<Agent>) -> Result<CommandOutcome, CommandError> {
     require_stopped(&agent.published, &agent.mysqld_slot)?;
     if is_job_running(&agent.published, JobKind::Initialise)? {

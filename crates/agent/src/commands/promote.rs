@@ -85,7 +85,6 @@ pub(super) async fn has_in_cluster_source(
     Ok(!context.session.query(&query).await?.is_empty())
 }
 
-/// Returns the `Source_User` of each replication channel.
 pub(super) async fn channel_users(
     context: &mut CommandSession<'_>,
 ) -> Result<Vec<String>, CommandError> {

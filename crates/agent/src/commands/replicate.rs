@@ -274,7 +274,6 @@ async fn wait_for_receiver(
     }
 }
 
-/// Enables semi-sync acknowledgements to `source`.
 pub(crate) async fn enable_acknowledgements(
     context: &mut CommandSession<'_>,
     source: Uuid,

@@ -26,7 +26,6 @@ const ARCHIVER_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How long `Stop` waits before replying. Most shutdowns finish sooner.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Kills mysqld with SIGKILL.
 pub(crate) async fn kill(mysqld_slot: &MysqldSlot) -> CommandOutcome {
     fence::kill_mysqld(mysqld_slot).await;
     CommandOutcome::Done
@@ -51,12 +50,8 @@ pub(crate) async fn shut_down_mysqld(agent: &Arc<Agent>) {
     let Some(running) = agent.mysqld_slot.running() else {
         return;
     };
-    match timeout(
-        READ_ONLY_TIMEOUT * 3,
-        request_clean_shutdown(agent, &running),
-    )
-    .await
-    {
+    let request = request_clean_shutdown(agent, &running);
+    match timeout(READ_ONLY_TIMEOUT * 3, request).await {
         Ok(Ok(())) => {
             let seconds = agent.options.shutdown_timeout_seconds;
             if timeout(Duration::from_secs(seconds), running.child.wait())

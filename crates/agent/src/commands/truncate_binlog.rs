@@ -92,7 +92,6 @@ fn run_truncation(
     Ok(true)
 }
 
-/// Checks the preconditions and writes the rollback marker.
 fn begin_truncation(
     options: &Options,
     published: &PublishedState,

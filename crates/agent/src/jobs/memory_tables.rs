@@ -169,7 +169,6 @@ impl Monitor<'_> {
     }
 }
 
-/// The state of an applier that has stopped with an error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct ApplierFailure {
     /// The transactions that met a missing row, a duplicate key or a full table.

@@ -21,7 +21,6 @@ use crate::tls::config::{TlsError, client_config};
 /// Limits the whole request, and thereby the age of a response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A peer status request failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PeerRequestError {
     #[error(transparent)]

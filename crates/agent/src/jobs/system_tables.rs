@@ -152,7 +152,6 @@ impl SystemTables {
     }
 }
 
-/// The cause that a warning reports.
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// Gives a new temporary server the time zones and components of an instance. A failure is only
@@ -192,7 +191,6 @@ async fn insert_time_zones(login: &Login, statements: &[&str]) -> Result<(), Sql
     Ok(())
 }
 
-/// Returns the script that loads the image's time zone database.
 async fn convert_zoneinfo(options: &Options, children: &ProcessManager) -> Result<String, Failure> {
     let path = options.tmp_dir.join("time-zones.sql");
     let mut command = Command::new(options.mysqld.with_file_name(CONVERTER));

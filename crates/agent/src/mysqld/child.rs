@@ -29,7 +29,6 @@ use crate::mysqld::error_log::ErrorLog;
 use crate::util::lock;
 use crate::volume::durable;
 
-/// The exit code or terminating signal of a child process.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct ChildExitStatus {
     pub(crate) code: Option<i32>,
@@ -48,13 +47,11 @@ impl std::fmt::Display for ChildExitStatus {
 
 type ExitWaiters = Mutex<BTreeMap<i32, watch::Sender<Option<ChildExitStatus>>>>;
 
-/// Spawns and reaps child processes.
 #[derive(Debug, Clone)]
 pub(crate) struct ProcessManager {
     waiters: Arc<ExitWaiters>,
 }
 
-/// A handle to a child process.
 #[derive(Debug)]
 pub(crate) struct ChildProcess {
     pid: Pid,
@@ -64,7 +61,6 @@ pub(crate) struct ChildProcess {
 }
 
 impl ProcessManager {
-    /// Starts the reaper task.
     pub(crate) fn start_reaper() -> io::Result<Self> {
         let waiters = Arc::new(ExitWaiters::default());
         let mut exits = signal(SignalKind::child())?;
@@ -96,7 +92,6 @@ impl ProcessManager {
         self.spawn_with_stdout(command, Stdio::null())
     }
 
-    /// Like `spawn`, with a destination for standard output.
     pub(crate) fn spawn_with_stdout(
         &self,
         command: &mut Command,
@@ -177,7 +172,6 @@ impl ChildProcess {
         self.signal(Signal::SIGTERM);
     }
 
-    /// Whether the agent itself requested a shutdown.
     pub(crate) fn is_shutdown_requested(&self) -> bool {
         self.is_shutdown_requested.load(Ordering::Relaxed)
     }

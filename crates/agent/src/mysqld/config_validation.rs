@@ -29,7 +29,6 @@ const ENGINES_QUERY: &str =
 const AUTH_PLUGINS_QUERY: &str = "SELECT plugin_name AS name FROM information_schema.plugins \
      WHERE plugin_type = 'AUTHENTICATION' AND plugin_status = 'ACTIVE'";
 
-/// Checks whether mysqld would accept `my_cnf`.
 pub(crate) async fn validate_config(
     options: &Options,
     children: &ProcessManager,

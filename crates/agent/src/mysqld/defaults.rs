@@ -15,7 +15,6 @@ const BASE_MEMORY_BYTES: u64 = 512 * MIB;
 /// MySQL's default for both the buffer pool and its chunks.
 const CHUNK_BYTES: u64 = 128 * MIB;
 
-/// Returns the defaults for a server that starts with `file`.
 pub(crate) fn derive(options: &Options, file: &OptionFile) -> Vec<Setting> {
     let disk = read_disk_space(&options.agent_dir);
     let is_volume_known = disk.total_bytes > 0;

@@ -15,7 +15,6 @@ use tokio::{
 
 use crate::util::lock;
 
-/// How long to wait for the rest of the log after mysqld exits.
 const EOF_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Follow-up errors that must not hide the root cause: "Aborting", an unusable new data directory,
@@ -45,7 +44,6 @@ struct ErrorLogLine<'a> {
     message: &'a str,
 }
 
-/// Logs a parsed line at the given level.
 macro_rules! forward_line {
     ($level:ident, $line:ident) => {
         tracing::$level!(
@@ -60,7 +58,6 @@ macro_rules! forward_line {
     };
 }
 
-/// State extracted from the error log.
 #[derive(Debug, Clone)]
 pub(crate) struct ErrorLog {
     last_error: Arc<Mutex<Option<String>>>,
@@ -114,12 +111,10 @@ impl ErrorLog {
         lock(&self.last_error).clone()
     }
 
-    /// Whether the log so far shows the start of a shutdown.
     pub(crate) fn shutdown_has_begun(&self) -> bool {
         *self.shutdown.borrow()
     }
 
-    /// Returns when a shutdown begins.
     pub(crate) async fn wait_for_shutdown_start(&self) {
         let mut started = self.shutdown.subscribe();
         // Cannot fail, because `self` owns the sender.

@@ -46,14 +46,12 @@ pub(crate) fn read_selected(options: &Options) -> io::Result<OptionFile> {
     Ok(OptionFile::parse(&SelectedConfig::select(options)?.text))
 }
 
-/// A file with which mysqld did not start.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct FailedConfig {
     text: String,
     pub(crate) error: String,
 }
 
-/// The file for one start of mysqld.
 #[derive(Debug)]
 pub(crate) struct SelectedConfig {
     pub(crate) text: String,

@@ -10,7 +10,6 @@ use crate::options::Options;
 use crate::sql::quote;
 use crate::sql::session::{Session, SqlError};
 
-/// Forced variables that cannot be changed at run time.
 const STATIC_VARIABLES: [&str; 7] = [
     "log_replica_updates",
     "persisted_globals_load",
@@ -47,7 +46,6 @@ pub(crate) fn forced_variables(level: DurabilityLevel) -> Vec<(&'static str, Str
     forced
 }
 
-/// Whether a forced variable can be changed at run time.
 pub(crate) fn is_dynamic(name: &str) -> bool {
     !STATIC_VARIABLES.contains(&name)
 }
@@ -91,7 +89,6 @@ pub fn forced_arguments(level: DurabilityLevel) -> Vec<String> {
         .collect()
 }
 
-/// Builds the command for the main server.
 pub(crate) fn server_command(
     options: &Options,
     level: DurabilityLevel,
@@ -123,7 +120,6 @@ pub(crate) fn server_command(
     command
 }
 
-/// Builds the command that initializes a data directory.
 pub(crate) fn initialize_command(options: &Options, datadir: &Path) -> Command {
     let mut command = base_command(options, &options.temporary_cnf_path());
     command
@@ -132,7 +128,6 @@ pub(crate) fn initialize_command(options: &Options, datadir: &Path) -> Command {
     command
 }
 
-/// Builds the command that validates `my_cnf`.
 pub(crate) fn validate_config_command(options: &Options, my_cnf: &Path) -> Command {
     let mut command = base_command(options, my_cnf);
     command

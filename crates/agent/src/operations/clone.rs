@@ -22,7 +22,6 @@ use crate::volume::durable;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Retry interval while the donor is serving another clone.
 const DONOR_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A clone that makes no progress for this long fails and is retried.
@@ -32,7 +31,6 @@ const PROGRESS_QUERY: &str = "SELECT stage AS stage, state AS state, CAST(IF(est
      AS UNSIGNED) AS percent, data AS data FROM performance_schema.clone_progress \
      WHERE state='In Progress'";
 
-/// A server to clone, and how to log in to it.
 pub(crate) struct Donor {
     pub(crate) host: String,
     pub(crate) port: u16,

@@ -18,10 +18,10 @@ pub(crate) fn install_datadir(
     write_new_server_uuid(from).map_err(failed_to("write auto.cnf"))?;
     durable::sync_tree(from).map_err(failed_to("fsync the new data directory"))?;
     // The image or a user may have created an empty directory there.
-    match fs::remove_dir(&options.datadir) {
-        Ok(()) => {}
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
-        Err(source) => return Err(failed_to("remove the empty data directory")(source)),
+    if let Err(error) = fs::remove_dir(&options.datadir)
+        && error.kind() != std::io::ErrorKind::NotFound
+    {
+        return Err(failed_to("remove the empty data directory")(error));
     }
     durable::rename(from, &options.datadir).map_err(failed_to("rename the new data directory"))
 }

@@ -7,7 +7,6 @@ use crate::sql::session::{Session, SqlError, column_text};
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
 
-/// A forced variable and its value.
 pub(crate) type Setting = (&'static str, String);
 
 /// Variables that block writes. `read_only` is last because it outlasts `super_read_only`.
@@ -23,7 +22,6 @@ pub(crate) fn desired_variables(running: &RunningMysqld, level: DurabilityLevel)
     desired
 }
 
-/// Returns the forced variables that differ from their required values.
 pub(crate) async fn find_drift(
     session: &mut Session,
     forced: &[(&'static str, String)],

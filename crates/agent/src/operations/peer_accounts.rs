@@ -16,7 +16,6 @@ use crate::util::lock;
 const RUNNABLE_EVENTS_QUERY: &str = "SELECT 1 FROM information_schema.events \
      WHERE status='ENABLED' AND @@global.event_scheduler='ON' LIMIT 1";
 
-/// Updates the replication accounts to match the persisted list.
 pub(crate) async fn apply(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
     // Stop reporting the unlocked accounts before reading the list, so that no state published
     // under a newer version describes accounts that are being changed.
@@ -121,7 +120,6 @@ async fn update_accounts(
 
 /// Upper bound on ordinals (`spec.replicas` is at most 9).
 const MAX_ORDINALS: u32 = 64;
-/// Upper bound on the volume generations searched for obsolete accounts.
 const MAX_GENERATIONS: u32 = 64;
 
 /// Whether a replication account belongs to a scaled-down instance or a replaced volume. Other

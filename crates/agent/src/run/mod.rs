@@ -45,7 +45,6 @@ use terminate::terminate;
 
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A fatal agent error.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RunError {
     #[error("failed to {operation}: {source}")]
@@ -167,7 +166,6 @@ async fn read_record(options: &Options, published: &PublishedState) -> AgentReco
     }
 }
 
-/// Removes temporary files left by a previous agent process.
 fn remove_temporary_files(options: &Options) {
     for directory in [
         options.preinitialized_dir(),

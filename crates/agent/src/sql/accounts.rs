@@ -6,14 +6,11 @@ use std::{collections::BTreeSet, fmt::Write, time::Duration};
 use sha2::{Digest, Sha256};
 
 use super::quote;
-use super::session::{Session, SqlError, column_text};
+use super::session::{Session, SqlError, column_text, column_texts, first_text};
 use crate::options::Options;
-use crate::sql::session::{column_texts, first_text};
 use crate::tls::certificate::SubjectPattern;
 
-/// The agent's own account.
 pub(crate) const AGENT_USER: &str = "katazuke_agent";
-/// The account for interactive administration.
 pub(crate) const ADMIN_USER: &str = "katazuke_admin";
 /// Matches the results of [`replication_user_name`].
 const REPLICATION_USER_PATTERN: &str =
@@ -22,10 +19,8 @@ const REPLICATION_USER_PATTERN: &str =
 pub(crate) const OWN_CONNECTION_LIMIT: &str = "WITH MAX_USER_CONNECTIONS 100000";
 /// Lets the agent restore a password regardless of the server's reuse policy.
 pub(crate) const NO_PASSWORD_HISTORY: &str = "PASSWORD HISTORY 0 PASSWORD REUSE INTERVAL 0 DAY";
-/// MySQL's limit on user name length.
 const USER_LENGTH_MAX: usize = 32;
 
-/// The replication account of one instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ReplicationAccount {
     pub(crate) user: String,
@@ -101,7 +96,6 @@ pub(crate) fn is_replication_user(column: &str) -> String {
     format!("(LEFT({column}, 3) = 'kz_' AND {column} REGEXP '{REPLICATION_USER_PATTERN}')")
 }
 
-/// SQL condition that selects replication accounts in `mysql.user`.
 pub(crate) fn is_replication_account() -> String {
     format!("host='%' AND {}", is_replication_user("user"))
 }
@@ -182,7 +176,6 @@ const MAX_POLLS: u32 = 100;
 const LOGIN_GRACE_POLLS: u32 = 25;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Connections that have not authenticated yet.
 const UNAUTHENTICATED_QUERY: &str = "SELECT processlist_id AS id FROM performance_schema.threads \
      WHERE name='thread/sql/one_connection' AND processlist_id IS NOT NULL \
      AND processlist_user IS NULL";
@@ -257,7 +250,6 @@ pub(crate) async fn kill_connection(session: &mut Session, id: &str) -> Result<(
     ignore_unknown_thread(session.execute(&format!("KILL {id}")).await)
 }
 
-/// Treats an unknown thread ID as a successful KILL.
 pub(crate) fn ignore_unknown_thread(killed: Result<(), SqlError>) -> Result<(), SqlError> {
     const NO_SUCH_THREAD: u16 = 1094;
     match killed {
@@ -297,7 +289,6 @@ pub(crate) const CAN_RETAIN_PASSWORD: &str = "authentication_string<>'' \
      AND plugin IN (SELECT plugin_name COLLATE utf8mb3_bin FROM information_schema.plugins \
      WHERE plugin_status='ACTIVE')";
 
-/// The account that this server replicates with.
 pub(crate) fn own_replication_user(options: &Options) -> String {
     replication_user_name(&wire::peer_name(&options.instance, options.generation))
 }

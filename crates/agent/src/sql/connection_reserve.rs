@@ -41,7 +41,6 @@ impl Limits {
     }
 }
 
-/// The state of the reserve for one mysqld process.
 #[derive(Debug, Default)]
 pub(crate) struct ConnectionReserve {
     /// The limits to restore, while the reserve may be open.

@@ -5,7 +5,6 @@ use wire::ReplicationStatus;
 use super::observe::{PollStart, QueryTimeout, query_text};
 use super::session::{Session, SqlError};
 
-/// Replication lag above which the applier's lock waits are queried.
 const LAG_THRESHOLD_SECONDS: u64 = 10;
 const APPLIER_WAITS_QUERY: &str = "SELECT processlist_state AS lock_waited_for \
      FROM performance_schema.threads \

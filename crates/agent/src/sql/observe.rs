@@ -13,8 +13,9 @@ use wire::{
 use super::accounts::from_client_sessions;
 use super::connection_reserve::Limits;
 use super::lag;
-use super::session::{NO_TIMEOUT, STATEMENT_TIMEOUT, Session, SqlError, column_text};
-use crate::sql::session::{first_text, variables_of};
+use super::session::{
+    NO_TIMEOUT, STATEMENT_TIMEOUT, Session, SqlError, column_text, first_text, variables_of,
+};
 use crate::util::lock;
 use crate::volume::live_binlog::LiveBinlog;
 
@@ -39,7 +40,6 @@ const HEARTBEATS_QUERY: &str = "SELECT count_received_heartbeats AS heartbeats \
 const BINLOG_RETRIES: u32 = 5;
 const BINLOG_RETRY_INTERVAL: Duration = Duration::from_millis(5);
 
-/// The result of one poll.
 #[derive(Debug)]
 pub(crate) struct ServerObservation {
     pub(crate) number: u64,
@@ -72,13 +72,11 @@ pub(crate) struct SessionCounters {
 /// Counters that show whether the replication source is alive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SourceHeartbeat {
-    /// The receiver is connected.
     pub(crate) connected: bool,
     /// The heartbeat count and the received position.
     pub(crate) progress: (Option<String>, BinlogPosition),
 }
 
-/// Agent state captured at the start of a poll.
 #[derive(Debug, Clone)]
 pub(crate) struct PollStart {
     /// Sequence number within one mysqld process.
@@ -87,16 +85,13 @@ pub(crate) struct PollStart {
     pub(crate) as_of: RecordRevision,
     /// Peers with unlocked replication accounts, or `None` during a change.
     pub(crate) unlocked_peers: Option<Vec<String>>,
-    /// The cluster is a standby.
     pub(crate) is_standby: bool,
 }
 
-/// How long to wait for each query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum QueryTimeout {
     /// For the polling connection, which must not be dropped.
     Unlimited,
-    /// The default statement timeout.
     Standard,
 }
 
@@ -170,7 +165,6 @@ async fn binlog_end(
     }
 }
 
-/// Polls the server once.
 pub(crate) async fn observe(
     session: &mut Session,
     query_timeout: QueryTimeout,
@@ -216,7 +210,13 @@ pub(crate) async fn observe(
         offline: variables.bool_column("offline_mode")?,
         binlog_end,
         last_binlog_gtids,
-        semi_sync: parse_semi_sync_source(&variables, &status)?,
+        semi_sync: SemiSyncSource {
+            enabled: variables.bool_column("source_enabled")?,
+            k: variables.parse_column("k")?,
+            waiting: status_number(&status, "Rpl_semi_sync_source_wait_sessions"),
+            no_tx: status_number(&status, "Rpl_semi_sync_source_no_tx"),
+            stalled: false,
+        },
         relay_log: RelayLogDurability::default(),
         replication,
         drift: Vec::new(),
@@ -229,7 +229,11 @@ pub(crate) async fn observe(
     };
     Ok(ServerObservation {
         number: poll_start.number,
-        sessions: parse_session_counters(&status),
+        sessions: SessionCounters {
+            attempts: status_number(&status, "Connections"),
+            connected: status_number(&status, "Threads_connected"),
+            ackers: status_number(&status, "Rpl_semi_sync_source_clients"),
+        },
         connection_limits: Limits {
             total: variables.parse_column("max_connections")?,
             per_account: variables.parse_column("max_user_connections")?,
@@ -261,27 +265,6 @@ fn status_number<T: std::str::FromStr + Default>(status: &StatusVariables, name:
         .get(name)
         .and_then(|value| value.parse().ok())
         .unwrap_or_default()
-}
-
-fn parse_session_counters(status: &StatusVariables) -> SessionCounters {
-    SessionCounters {
-        attempts: status_number(status, "Connections"),
-        connected: status_number(status, "Threads_connected"),
-        ackers: status_number(status, "Rpl_semi_sync_source_clients"),
-    }
-}
-
-fn parse_semi_sync_source(
-    variables: &ResultRow<'_>,
-    status: &StatusVariables,
-) -> Result<SemiSyncSource, SqlError> {
-    Ok(SemiSyncSource {
-        enabled: variables.bool_column("source_enabled")?,
-        k: variables.parse_column("k")?,
-        waiting: status_number(status, "Rpl_semi_sync_source_wait_sessions"),
-        no_tx: status_number(status, "Rpl_semi_sync_source_no_tx"),
-        stalled: false,
-    })
 }
 
 fn parse_replica_status(
@@ -363,7 +346,6 @@ pub(crate) fn strip_attempt_count(error: String) -> String {
     parts.unwrap_or(error)
 }
 
-/// A result row, with its statement for error messages.
 struct ResultRow<'a> {
     statement: &'static str,
     row: &'a Row,
@@ -371,10 +353,9 @@ struct ResultRow<'a> {
 
 impl<'a> ResultRow<'a> {
     fn first(statement: &'static str, rows: &'a [Row]) -> Result<Self, SqlError> {
-        match rows.first() {
-            Some(row) => Ok(Self { statement, row }),
-            None => Err(SqlError::unexpected(statement, "no rows returned")),
-        }
+        let empty = || SqlError::unexpected(statement, "no rows returned");
+        let row = rows.first().ok_or_else(empty)?;
+        Ok(Self { statement, row })
     }
 
     fn optional_column(&self, column: &str) -> Option<String> {
@@ -400,7 +381,6 @@ impl<'a> ResultRow<'a> {
     }
 }
 
-/// Whether a row of `SHOW REPLICA STATUS` describes the source's channel.
 pub(crate) fn is_source_channel(row: &Row) -> bool {
     column_text(row, "Channel_Name").as_deref() == Some(SOURCE_CHANNEL)
 }

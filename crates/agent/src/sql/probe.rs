@@ -9,7 +9,6 @@ const VARIABLES: &str = "@@global.super_read_only, @@global.read_only, @@global.
      @@global.rpl_semi_sync_replica_enabled, @@global.sync_relay_log, @@global.sync_binlog, \
      @@global.innodb_flush_log_at_trx_commit";
 
-/// What a probe reads besides the variables.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum ProbeScope {
     Variables,

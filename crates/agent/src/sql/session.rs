@@ -10,14 +10,12 @@ use tokio::time::timeout;
 use crate::volume::live_binlog::LiveBinlogError;
 pub(crate) use server::session::SESSION_SETTINGS;
 
-/// Default statement timeout.
 pub(crate) const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A slower login indicates that mysqld is running but blocked (fact 7).
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Effectively unlimited.
 pub(super) const NO_TIMEOUT: Duration = Duration::from_hours(8760);
 
-/// A login or query failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SqlError {
     #[error("login to mysqld timed out after {} ms", LOGIN_TIMEOUT.as_millis())]
@@ -58,7 +56,6 @@ impl SqlError {
     }
 }
 
-/// The socket and credentials for a session.
 #[derive(Debug, Clone)]
 pub(crate) struct Login {
     pub(crate) socket: PathBuf,
@@ -92,7 +89,6 @@ impl Session {
         Self { login, conn: None }
     }
 
-    /// Connects immediately.
     pub(crate) async fn open(login: Login) -> Result<Self, SqlError> {
         Self::open_with_timeout(login, LOGIN_TIMEOUT).await
     }
@@ -125,7 +121,6 @@ impl Session {
         Ok(conn)
     }
 
-    /// Runs a query with the given timeout.
     pub(crate) async fn query_with_timeout(
         &mut self,
         statement: &str,
@@ -174,7 +169,6 @@ impl Session {
         self.query_with_timeout(statement, NO_TIMEOUT).await
     }
 
-    /// Runs a query with the default timeout.
     pub(crate) async fn query(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {
         self.query_with_timeout(statement, STATEMENT_TIMEOUT).await
     }
@@ -191,12 +185,10 @@ impl Session {
         set.map_err(|error: gtid::ParseError| SqlError::unexpected(statement, error))
     }
 
-    /// Executes a statement with the default timeout.
     pub(crate) async fn execute(&mut self, statement: &str) -> Result<(), SqlError> {
         self.query(statement).await.map(drop)
     }
 
-    /// Executes a statement with the given timeout.
     pub(crate) async fn execute_with_timeout(
         &mut self,
         statement: &str,
@@ -219,7 +211,6 @@ async fn read_results<const N: usize>(
     Ok(sets)
 }
 
-/// Removes the password from a statement for use in error messages.
 fn redact_password(statement: &str) -> String {
     // Unicode case mapping would change byte offsets.
     let upper = statement.to_ascii_uppercase();
@@ -237,7 +228,6 @@ pub(crate) fn column_text(row: &Row, column: &str) -> Option<String> {
         .flatten()
 }
 
-/// A column of the first row.
 pub(crate) fn first_text(rows: &[Row], column: &str) -> Option<String> {
     column_text(rows.first()?, column)
 }

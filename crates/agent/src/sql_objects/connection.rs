@@ -29,7 +29,6 @@ const SEMI_SYNC_QUERY: &str = "SELECT \
      MAX(IF(variable_name = 'Rpl_semi_sync_source_yes_tx', variable_value, '')) AS acknowledged \
      FROM performance_schema.global_status WHERE variable_name LIKE 'Rpl_semi_sync_source%'";
 
-/// A statement that changes MySQL.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Statement {
     /// Completes "failed to".
@@ -56,7 +55,6 @@ impl Statement {
     }
 }
 
-/// The session of the current request.
 pub(super) struct Connection<'a> {
     pub(super) published: &'a PublishedState,
     pub(super) running: &'a RunningMysqld,
@@ -91,13 +89,9 @@ impl Connection<'_> {
     pub(super) async fn write(&mut self, statement: &Statement) -> Result<(), Rejection> {
         self.require_acknowledgements().await?;
         self.require_writable()?;
-        let Statement {
-            operation,
-            sql,
-            password,
-        } = statement;
-        let result = self.session.query_without_timeout(&sql.0).await;
-        result.map_err(|error| rejection(operation, &error, password.as_ref()))?;
+        let operation = &statement.operation;
+        let result = self.session.query_without_timeout(&statement.sql.0).await;
+        result.map_err(|error| rejection(operation, &error, statement.password.as_ref()))?;
         tracing::info!(operation, "changed a declared database or account");
         Ok(())
     }
@@ -127,7 +121,6 @@ impl Connection<'_> {
         ))
     }
 
-    /// Reads the settings that change the meaning of names.
     pub(super) async fn name_rules(&mut self) -> Result<NameRules, Rejection> {
         let query = "SELECT @@global.lower_case_table_names <> 0 AS lower_case, \
              @@global.partial_revokes AS partial_revokes";
@@ -156,7 +149,6 @@ impl Connection<'_> {
     }
 }
 
-/// How the server stores database and table names.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct NameRules {
     pub(super) lower_case: bool,

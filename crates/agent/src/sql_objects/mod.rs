@@ -24,7 +24,6 @@ use connection::Connection;
 /// How long a request waits for the previous one, which may be dropping a large database.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Why a request was not carried out.
 #[derive(Debug, PartialEq, Eq)]
 enum Rejection {
     Postponed(String),

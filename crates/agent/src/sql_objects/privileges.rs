@@ -94,7 +94,6 @@ impl Privileges {
         Ok(())
     }
 
-    /// Reads everything that is granted to `user@'%'`.
     pub(super) async fn read(
         connection: &mut Connection<'_>,
         user: &str,

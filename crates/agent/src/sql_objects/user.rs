@@ -36,7 +36,6 @@ struct Account {
     is_locked: bool,
 }
 
-/// The accounts with one user name.
 struct Accounts {
     /// The account with the host `%`.
     any_host: Option<Account>,
@@ -69,7 +68,6 @@ async fn read_accounts(connection: &mut Connection<'_>, user: &str) -> Result<Ac
     })
 }
 
-/// Which of the request's passwords is the account's primary password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum PrimaryPassword {
     Desired,

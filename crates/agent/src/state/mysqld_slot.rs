@@ -57,10 +57,6 @@ impl MysqldSlot {
         *lock(&self.running) = running;
     }
 
-    pub(crate) fn reset_failed_starts(&self) {
-        self.failed_starts.store(0, Ordering::Relaxed);
-    }
-
     /// Polls at the highest rate, because writes are blocked until this replica has caught up.
     pub(crate) fn expedite(&self) {
         self.published.expedite();

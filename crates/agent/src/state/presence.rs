@@ -10,7 +10,6 @@ use tokio::sync::watch;
 
 use crate::util::lock;
 
-/// Operator activity as seen by this agent.
 #[derive(Debug)]
 pub(crate) struct OperatorPresence {
     activity: Mutex<OperatorActivity>,
@@ -24,7 +23,6 @@ struct OperatorActivity {
 }
 
 impl OperatorPresence {
-    /// Starts with no operator connected.
     pub(crate) fn new() -> Self {
         let activity = OperatorActivity {
             streams: 0,
@@ -49,7 +47,6 @@ impl OperatorPresence {
         self.partitioned.send_replace(false);
     }
 
-    /// Returns as soon as a simulated partition is active.
     pub(crate) async fn wait_for_partition(&self) {
         let mut partitioned = self.partitioned.subscribe();
         // Cannot fail, because `self` owns the sender.

@@ -114,7 +114,6 @@ impl PublishedState {
         })
     }
 
-    /// Enters or prolongs active mode.
     pub(crate) fn activate(&self) {
         *lock(&self.active_until) = Instant::now() + ACTIVE_DURATION;
         self.flush_watch_streams();

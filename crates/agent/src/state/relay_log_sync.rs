@@ -6,17 +6,14 @@ use wire::{DurabilityLevel, RelayLogDurability};
 
 use crate::mysqld::settings::sync_relay_log;
 
-/// The durability settings read in one poll.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SyncSettings {
     pub(crate) sync_relay_log: u32,
     pub(crate) commits_are_synced: bool,
 }
 
-/// Tracks whether the relay log of a running server is fully fsynced.
 #[derive(Debug, Default)]
 pub(crate) struct RelayLogSyncTracker {
-    /// Last known value of `sync_relay_log`.
     pub(crate) sync_relay_log: Option<u32>,
     pub(crate) since: SyncedSince,
     /// Fsync on commit was seen disabled, and the logs have not been flushed since.
@@ -29,7 +26,6 @@ impl RelayLogSyncTracker {
         self.since = SyncedSince::Poll(poll);
     }
 
-    /// Records a poll and returns the resulting relay log durability.
     pub(crate) fn observe(
         &mut self,
         poll: u64,

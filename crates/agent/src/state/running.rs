@@ -21,7 +21,6 @@ use crate::state::script_runs::ScriptRuns;
 use crate::state::strictness::WritablePrimary;
 use crate::volume::live_binlog::LiveBinlog;
 
-/// A running mysqld process and its connections.
 #[derive(Debug)]
 pub(crate) struct RunningMysqld {
     pub(crate) child: ChildProcess,
@@ -34,11 +33,8 @@ pub(crate) struct RunningMysqld {
     pub(crate) events_session: tokio::sync::Mutex<Session>,
     /// Connection and init scripts for MySQLDatabase and MySQLUser requests.
     pub(crate) sql_objects: tokio::sync::Mutex<(Session, ScriptRuns)>,
-    /// Triggers an immediate poll.
     pub(crate) poll_trigger: Notify,
-    /// Wakes the source monitor.
     pub(crate) standby_opened: Notify,
-    /// Wakes the comparison with the source.
     pub(crate) comparison_trigger: Notify,
     pub(crate) binlog: Mutex<LiveBinlog>,
     pub(crate) state: Mutex<MysqldRuntimeState>,
@@ -78,7 +74,6 @@ impl RunningMysqld {
     }
 }
 
-/// What the agent tracks in memory about a running mysqld.
 #[derive(Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct MysqldRuntimeState {
@@ -110,7 +105,6 @@ pub(crate) struct MysqldRuntimeState {
     /// Digests of the password hashes that the agent set for itself and the administrator.
     pub(crate) local_account_digests: Vec<String>,
     pub(crate) connection_reserve: ConnectionReserve,
-    /// The last count of client sessions.
     pub(crate) clients: u32,
     pub(crate) drift: Vec<wire::SettingDrift>,
     /// Accounts locked because an external replica used them to acknowledge commits.
@@ -191,7 +185,6 @@ impl ApplierRecovery {
     }
 }
 
-/// Tracks pending no-op transactions.
 #[derive(Debug, Default)]
 pub(crate) struct NoopWriteTracker {
     /// The newest replica connection ID when the last no-op was written.

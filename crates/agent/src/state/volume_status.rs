@@ -25,11 +25,7 @@ impl VolumeStatus {
         let Options {
             datadir, agent_dir, ..
         } = &*self.options;
-        let unlogged = self
-            .record_store
-            .get()
-            .map(|record| record.unlogged)
-            .unwrap_or_default();
+        let unlogged = self.record_store.get().unwrap_or_default().unlogged;
         let known = known.clone().with_checkpoint(datadir, agent_dir);
         let found = on_disk::scan_volume(datadir, agent_dir, &known, &unlogged);
         let volume = self.record_store.check_scan_for_loss(found);
@@ -83,7 +79,6 @@ impl VolumeStatus {
         }
     }
 
-    /// Saves the progress of the binlog scans in the background.
     pub(crate) fn spawn_scan_checkpoint(&self, binlog: LiveBinlog) -> JoinHandle<()> {
         let agent_dir = self.options.agent_dir.clone();
         tokio::task::spawn_blocking(move || {

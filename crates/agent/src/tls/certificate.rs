@@ -13,7 +13,6 @@ use x509_parser::{
     prelude::{X509Certificate, X509Name},
 };
 
-/// The certificate of this instance is not usable.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CertificateError {
     #[error("failed to read {path}: {source}")]
@@ -22,7 +21,6 @@ pub(crate) enum CertificateError {
     Content { path: PathBuf },
 }
 
-/// The identity in a certificate's subject.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct CertificateIdentity {
     common_name: String,
@@ -122,7 +120,6 @@ pub(crate) struct SubjectPattern {
 }
 
 impl SubjectPattern {
-    /// Builds the pattern from this instance's certificate.
     pub(crate) fn read(path: &Path) -> Result<Self, CertificateError> {
         read(path, |certificate| {
             parse_subject_pattern(certificate.subject())

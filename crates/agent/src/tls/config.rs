@@ -20,7 +20,6 @@ use wire::layout;
 use crate::options::Options;
 use crate::util::lock;
 
-/// The certificates cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TlsError {
     #[error("failed to read {path}: {source}")]
@@ -36,7 +35,6 @@ pub(crate) enum TlsError {
     Rustls(#[from] rustls::Error),
 }
 
-/// Server TLS configuration that is reloaded when a file changes.
 pub(crate) struct ReloadingTlsConfig {
     options: Options,
     current: Mutex<(Vec<Option<SystemTime>>, Arc<ServerConfig>)>,
@@ -70,7 +68,6 @@ impl ReloadingTlsConfig {
     }
 }
 
-/// Returns the modification times of the TLS files.
 pub(crate) fn modification_times(options: &Options) -> Vec<Option<SystemTime>> {
     [
         layout::TLS_CA,
@@ -89,7 +86,6 @@ pub(crate) fn modification_times(options: &Options) -> Vec<Option<SystemTime>> {
     .collect()
 }
 
-/// The parsed contents of the mounted TLS files.
 struct TlsFiles {
     provider: Arc<CryptoProvider>,
     roots: RootCertStore,
@@ -138,7 +134,6 @@ fn server_config(options: &Options) -> Result<ServerConfig, TlsError> {
     Ok(config)
 }
 
-/// Builds the configuration for requests to peer agents.
 pub(crate) fn client_config(options: &Options) -> Result<ClientConfig, TlsError> {
     let files = TlsFiles::read(options)?;
     let mut config = ClientConfig::builder_with_provider(files.provider)

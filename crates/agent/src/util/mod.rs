@@ -9,7 +9,6 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Limit on the objects named in one message.
 pub(crate) const NAMES_MAX: usize = 5;
 
 /// Lists the first names for a message. Returns `None` if there are none.

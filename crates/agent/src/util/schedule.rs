@@ -10,7 +10,6 @@ pub(crate) const TICK: Duration = Duration::from_millis(wire::HEARTBEAT_MILLISEC
 
 static FIRST_TICK: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-/// Returns the first tick after `time`.
 pub(crate) fn next_tick(time: Instant) -> Instant {
     time + until_next_tick(time.saturating_duration_since(*FIRST_TICK))
 }

@@ -45,7 +45,6 @@ pub(crate) fn replace(path: &Path, content: &[u8], padding: u8) -> io::Result<()
     sync_parent(path)
 }
 
-/// Cleans up after an interrupted replacement.
 fn recover_interrupted_replace(spare: &Path, former: &Path) -> io::Result<()> {
     match (spare.exists(), former.exists()) {
         (_, false) => Ok(()),

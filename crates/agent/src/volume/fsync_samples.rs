@@ -7,7 +7,6 @@ use crate::util::lock;
 /// Samples in the median. One slow write is ignored; a hang shows after four seconds.
 pub(crate) const WINDOW_SIZE: usize = 7;
 
-/// The most recent latency samples.
 #[derive(Debug, Default)]
 pub(crate) struct FsyncSamples(Mutex<VecDeque<Duration>>);
 

@@ -34,7 +34,6 @@ fn with_boot_id(token: &str) -> io::Result<String> {
     Ok(format!("{}:{token}", boot_id.trim()))
 }
 
-/// Replaces the loss counter of an incarnation.
 pub(crate) fn with_loss_count(incarnation: &str, losses: u64) -> String {
     let base = incarnation.split('+').next().unwrap_or_default();
     match losses {

@@ -17,7 +17,6 @@ use super::binlog::{BinlogError, BinlogScan};
 use super::on_disk::{VolumeScanError, read_log_index};
 use super::scan_checkpoint::{self, Scans};
 
-/// The current binlog could not be read.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LiveBinlogError {
     #[error(transparent)]
@@ -72,13 +71,11 @@ impl LiveBinlog {
         scan_checkpoint::save(agent_dir, self.scans)
     }
 
-    /// Whether mysqld has written or rotated a binlog since the last read.
     pub(crate) fn has_unread_changes(&self) -> bool {
         let mut files = self.read_files.iter();
         files.any(|(path, version)| file_version(path) != *version)
     }
 
-    /// Whether the last binlog has changed since the previous call.
     pub(crate) fn has_grown_since_last_check(&mut self) -> bool {
         let last = self.read_files.last();
         let version = last.and_then(|(path, _)| file_version(path));
@@ -90,7 +87,6 @@ impl LiveBinlog {
         self.no_ops.to_set().only(uuid)
     }
 
-    /// Returns the cached scan of a file, or an empty one.
     pub(crate) fn cached_scan(&self, path: &Path) -> BinlogScan {
         self.scans.get(path).cloned().unwrap_or_default()
     }

@@ -14,7 +14,6 @@ use super::binlog::{BinlogError, BinlogScan};
 use super::live_binlog::LiveBinlog;
 use super::record::{AgentRecordError, read_rollback_marker};
 
-/// The data directory could not be scanned.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum VolumeScanError {
     #[error("failed to read {path}: {source}")]
@@ -30,7 +29,6 @@ pub(crate) enum VolumeScanError {
     RollbackMarker(#[from] AgentRecordError),
 }
 
-/// The result of a volume scan.
 #[derive(Debug)]
 pub(crate) struct VolumeScan {
     pub(crate) volume: VolumeState,
@@ -191,7 +189,6 @@ pub(crate) fn read_log_index(
     }
 }
 
-/// Finds any file named `<basename>.<digits>`.
 fn find_numbered_log(datadir: &Path, basename: &str) -> Result<Option<PathBuf>, VolumeScanError> {
     let failed = read_error(datadir);
     for entry in fs::read_dir(datadir).map_err(failed)? {
@@ -225,7 +222,6 @@ pub(crate) fn read_server_uuid(datadir: &Path) -> Result<Option<Uuid>, VolumeSca
     uuid.map(Some).ok_or(VolumeScanError::NoUuid { path })
 }
 
-/// Writes a new server UUID to auto.cnf.
 pub(crate) fn write_new_server_uuid(datadir: &Path) -> io::Result<()> {
     let uuid = uuid::Uuid::new_v4();
     super::durable::write(

@@ -66,11 +66,9 @@ pub(crate) struct PersistedTopology {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AutonomousResume {
     pub(crate) stamp: RecordRevision,
-    /// Unix timestamp.
     pub(crate) at_seconds: u64,
 }
 
-/// Could not read or write the agent's own files.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AgentRecordError {
     #[error("failed to read {path}: {source}")]
@@ -114,7 +112,6 @@ impl AgentRecord {
         Ok(read(agent_dir.join("record.json"))?.unwrap_or_default())
     }
 
-    /// Returns the stored topology in wire format.
     pub(crate) fn last_topology(&self) -> Option<Box<wire::PersistedTopology>> {
         let PersistedTopology {
             cluster_uid,

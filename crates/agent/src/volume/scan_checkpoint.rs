@@ -31,7 +31,6 @@ const FIRST_SAMPLE_OFFSET: u64 = 23;
 /// Serializes writers, which share a temporary file.
 static WRITE_LOCK: Mutex<()> = Mutex::new(());
 
-/// The scans of binlog files, by path.
 pub(super) type Scans = BTreeMap<PathBuf, BinlogScan>;
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -27,10 +27,8 @@ use crate::state::running::RunningMysqld;
 use crate::util::lock;
 
 const REVERT_RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// How often to check that fault injection is still enabled.
 const ENABLED_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Injects, tracks and reverts faults.
 #[derive(Debug)]
 struct FaultInjector {
     agent: Arc<Agent>,
@@ -55,7 +53,6 @@ struct ActiveFault {
     id: String,
     fault: AgentFault,
     expires_at: Instant,
-    /// The target process.
     running: Arc<RunningMysqld>,
 }
 
@@ -81,11 +78,8 @@ async fn handle_fault_request(
             // Use a separate task, so that a client disconnect cannot cancel the operation midway.
             let worker = Arc::clone(&injector);
             let joined = tokio::spawn(async move { execute_request(&worker, request).await }).await;
-            joined.unwrap_or_else(|error| {
-                Err(failed_to("inject or revert the fault")(io::Error::other(
-                    error,
-                )))
-            })
+            let failed = failed_to("inject or revert the fault");
+            joined.unwrap_or_else(|error| Err(failed(io::Error::other(error))))
         }
         Err(error) => Err(CommandError::refused(
             RejectionReason::Unknown,

@@ -14,7 +14,6 @@ use crate::state::running::RunningMysqld;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// SQL to change, revert and check a forced variable.
 struct DriftStatements {
     change: &'static str,
     revert: &'static str,
@@ -71,7 +70,6 @@ async fn is_changed(session: &mut Session, setting: &DriftStatements) -> Result<
     Ok(answer.as_deref() != Some("0"))
 }
 
-/// Ends the fault once the variables have been reverted.
 pub(super) async fn finish_when_reverted(injector: Arc<FaultInjector>, active: ActiveFault) {
     // Use a separate connection to avoid blocking commands.
     let mut session = Session::lazy(active.running.login.clone());

@@ -27,7 +27,6 @@ struct AgentMetrics {
     source_lag_seconds: Option<u64>,
 }
 
-/// Renders all metrics as OpenMetrics text.
 pub(crate) async fn render(agent: &Agent, sampler: &StatsSampler) -> String {
     let metrics = AgentMetrics {
         state: agent.published.get(),

@@ -19,7 +19,6 @@ use crate::sql::session::{Login, Session, SqlError, column_text, variables_of};
 use crate::state::running::RunningMysqld;
 
 const CACHE_TTL: Duration = Duration::from_secs(5);
-/// How long a scrape waits for a sample.
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Caches samples. One sampler is used across mysqld restarts.
@@ -30,7 +29,6 @@ pub(crate) struct StatsSampler {
     last: watch::Sender<Option<StatsSample>>,
 }
 
-/// The connection reused between samples.
 #[derive(Debug)]
 struct CachedConnection {
     server: Weak<RunningMysqld>,

@@ -13,7 +13,6 @@ use prometheus_client::{
     registry::Registry,
 };
 
-/// Metadata shared by all samples of a metric.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct MetricFamily<'a> {
     /// Excludes the `_total` suffix.
@@ -56,7 +55,6 @@ impl MetricsEncoder {
         self.add(MetricFamily { name, kind, help }, Labels::new(), value);
     }
 
-    /// Renders the samples as OpenMetrics text.
     pub(super) fn finish(self) -> String {
         let mut registry = Registry::default();
         registry.register_collector(Box::new(self));

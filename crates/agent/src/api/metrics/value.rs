@@ -5,7 +5,6 @@ use jiff::{civil::DateTime, tz::TimeZone};
 /// Date formats used by mysqld, all in UTC.
 const DATE_FORMATS: [&str; 2] = ["%b %d %H:%M:%S %Y GMT", "%Y-%m-%d %H:%M:%S"];
 
-/// Parses a boolean, number or date.
 pub(super) fn parse_metric_value(text: &str) -> Option<f64> {
     match text.to_ascii_lowercase().as_str() {
         "yes" | "on" => Some(1.0),

@@ -39,9 +39,7 @@ pub(crate) async fn ensure(
     let app = Credentials::read(&context.agent.options.app_dir)?;
     let server = context.observe().await?;
     if server.read_only || server.offline || lock(&context.running.state).source.is_some() {
-        return Err(CommandError::wrong_state(
-            "the instance is not a writable primary",
-        ));
+        return Err(CommandError::not_writable());
     }
     let options = &context.agent.options;
     let notices = &context.agent.notices;
@@ -108,10 +106,8 @@ async fn write_accounts(
     if statements.is_empty() {
         return Ok(());
     }
-    let attached = context
-        .session
-        .query("SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_clients'")
-        .await?;
+    let query = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_clients'";
+    let attached = context.session.query(query).await?;
     let attached: u32 = first_text(&attached, "Value")
         .and_then(|n| n.parse().ok())
         .unwrap_or(0);

@@ -28,7 +28,6 @@ enum AccountState {
     Retired,
 }
 
-/// The application accounts in the grant tables.
 #[derive(Debug)]
 pub(super) struct AppAccounts {
     own: AccountState,

@@ -36,7 +36,6 @@ pub(crate) use peer_status::local_peer_status;
 
 const OPERATOR_TIMEOUT: Duration = Duration::from_millis(OPERATOR_TIMEOUT_MILLISECONDS);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// Delay before retrying a failed start of mysqld.
 const RESTART_BACKOFF: Duration = Duration::from_secs(30);
 
 /// Runs for the lifetime of the agent. Requires the volume lock.
@@ -102,7 +101,6 @@ fn is_in_restart_backoff(state: &AgentState, last_start: Option<Instant>) -> boo
     failed && last_start.is_some_and(|last_start| last_start.elapsed() < RESTART_BACKOFF)
 }
 
-/// Publishes why recovery is blocked, and logs the reason when it changes.
 fn report_resume_blocker(published: &PublishedState, blocker: Option<String>) {
     let before = published
         .get()

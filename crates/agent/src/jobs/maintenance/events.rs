@@ -114,7 +114,6 @@ pub(super) async fn run(agent: &Agent, running: &RunningMysqld) {
     }
 }
 
-/// Records the latest changes while the primary still accepts writes.
 pub(crate) async fn record_before_switchover(agent: &Arc<Agent>) {
     let Some(running) = agent.mysqld_slot.running() else {
         return;
@@ -132,13 +131,12 @@ async fn reconcile(agent: &Agent, running: &RunningMysqld) -> Result<(), Command
     if !is_serving_writes(&agent.published, running) {
         return Ok(());
     }
-    EventReconciler {
+    let mut reconciler = EventReconciler {
         agent,
         running,
         session,
-    }
-    .reconcile()
-    .await
+    };
+    reconciler.reconcile().await
 }
 
 struct EventReconciler<'a> {
@@ -191,10 +189,8 @@ impl EventReconciler<'_> {
         }
         for dropped in recorded.keys() {
             let key = dropped.key();
-            self.write(&format!(
-                "DELETE FROM {TABLE} WHERE (event_schema, event_name) = ({key})"
-            ))
-            .await?;
+            let sql = format!("DELETE FROM {TABLE} WHERE (event_schema, event_name) = ({key})");
+            self.write(&sql).await?;
         }
         self.enable_all(&inherited).await?;
         if events.len() > EVENTS_MAX {
@@ -234,17 +230,12 @@ impl EventReconciler<'_> {
     }
 
     async fn read_records(&mut self) -> Result<BTreeMap<EventName, Status>, CommandError> {
-        match self
-            .session
-            .query_without_timeout(&format!("SELECT * FROM {TABLE}"))
-            .await
-        {
+        let query = format!("SELECT * FROM {TABLE}");
+        match self.session.query_without_timeout(&query).await {
             Ok(rows) => Ok(rows.iter().filter_map(parse_status).collect()),
             Err(error) if error.code() == Some(ER_NO_SUCH_TABLE) => {
-                self.write(&format!(
-                    "CREATE TABLE IF NOT EXISTS {TABLE} {TABLE_DEFINITION}"
-                ))
-                .await?;
+                let sql = format!("CREATE TABLE IF NOT EXISTS {TABLE} {TABLE_DEFINITION}");
+                self.write(&sql).await?;
                 Ok(BTreeMap::new())
             }
             Err(error) => Err(error.into()),
@@ -316,9 +307,7 @@ impl EventReconciler<'_> {
     /// Has no timeout, because an abandoned commit would keep waiting and hold a connection.
     async fn write(&mut self, statement: &str) -> Result<(), CommandError> {
         if !is_serving_writes(&self.agent.published, self.running) {
-            return Err(CommandError::wrong_state(
-                "the instance is not a writable primary",
-            ));
+            return Err(CommandError::not_writable());
         }
         self.session.query_without_timeout(statement).await?;
         Ok(())

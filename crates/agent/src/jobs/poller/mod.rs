@@ -44,7 +44,6 @@ pub(super) async fn follow_error_log(published: &PublishedState, running: &Runni
     }
 }
 
-/// The polling state of one connection.
 pub(super) struct Poller<'a> {
     agent: &'a Agent,
     running: &'a Arc<RunningMysqld>,
@@ -291,7 +290,6 @@ impl<'a> Poller<'a> {
         }
     }
 
-    /// Counts the client sessions again if any session has started or ended.
     async fn count_clients(&mut self, sessions: SessionCounters) -> Result<(), SqlError> {
         if self.counted_at != Some(sessions) {
             let clients = observe::count_clients(&mut self.session).await?;

@@ -13,7 +13,6 @@ const HEARTBEAT_NOT_DUE: Duration = Duration::from_millis(360);
 /// No heartbeat is sent during a transaction. Only a full observation shows its progress.
 const HEARTBEAT_OVERDUE: Duration = Duration::from_millis(600);
 
-/// The interval at which a busy replica's binlog is checked for a pause.
 pub(super) const PAUSE_CHECK_INTERVAL: Duration = Duration::from_millis(30);
 const PAUSE_CHECKS_MAX: u32 = 8;
 
@@ -28,7 +27,6 @@ pub(super) enum PollStep {
 /// How fast the server's state may be changing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pace {
-    /// The agent is in active mode.
     Active,
     /// Steady mode, with recent or unfinished work.
     Busy,

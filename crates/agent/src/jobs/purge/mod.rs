@@ -33,7 +33,6 @@ use crate::volume::on_disk::read_log_index;
 use plan::{AppliedGtids, Hold, Pressure, excess_files, plan_purge};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// How often the free space is read between checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The interval while the server is idle and no binlog is due to be purged.
 const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -65,7 +64,6 @@ const RELAY_LOG_FULL: Warning = Warning {
     duration: Duration::from_mins(1),
 };
 
-/// Runs for the life of the agent.
 pub(crate) async fn monitor_log_space(agent: Arc<Agent>) {
     let mut purger = BinlogPurger {
         agent,
@@ -215,12 +213,7 @@ impl BinlogPurger {
         session: &mut Session,
         current: &[&str],
     ) -> Result<(), SqlError> {
-        let peers = self
-            .agent
-            .record_store
-            .get()
-            .map(|record| record.peers)
-            .unwrap_or_default();
+        let peers = self.agent.record_store.get().unwrap_or_default().peers;
         let spared: Vec<String> = peers
             .iter()
             .filter(|peer| current.contains(&wire::instance_of_peer(peer)))

@@ -30,7 +30,6 @@ const LOCKED_ACCOUNTS_QUERY: &str = "SELECT user AS user, host AS host FROM mysq
      WHERE account_locked = 'Y' \
      AND JSON_CONTAINS_PATH(user_attributes, 'one', '$.metadata.katazuke')";
 
-/// The connection ID and user of an external semi-sync replica.
 #[derive(Debug)]
 pub(crate) struct ExternalReplica {
     id: String,
@@ -55,7 +54,6 @@ async fn find_semi_sync_replicas(
     Ok(rows.iter().filter_map(parse_row).collect())
 }
 
-/// Blocks external semi-sync replicas before writes are enabled.
 pub(crate) async fn block_before_enabling_writes(
     options: &Options,
     session: &mut Session,
@@ -171,7 +169,6 @@ async fn lock_and_disconnect(
     Ok(())
 }
 
-/// Returns the accounts that the agent locked and that are still locked.
 pub(crate) async fn locked_accounts(session: &mut Session) -> Result<Vec<String>, SqlError> {
     query_accounts(session, LOCKED_ACCOUNTS_QUERY).await
 }

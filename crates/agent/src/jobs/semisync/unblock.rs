@@ -40,7 +40,6 @@ pub(crate) struct MissingAckDetector {
 }
 
 impl MissingAckDetector {
-    /// Whether a no-op transaction is needed.
     pub(crate) fn is_stuck(
         &mut self,
         server: &ServerState,

@@ -13,7 +13,6 @@ use crate::sql::observe::{is_source_channel, strip_attempt_count};
 use crate::sql::quote;
 use crate::sql::session::{Session, SqlError, column_text, first_text};
 
-/// The channel's row of `SHOW REPLICA STATUS`.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ChannelStatus {
     pub(super) source: Option<Uuid>,
@@ -68,7 +67,6 @@ impl ChannelStatus {
     }
 }
 
-/// The last transaction that the receiver wrote to the relay log.
 pub(super) async fn last_queued(session: &mut Session) -> Result<Option<Witness>, SqlError> {
     let query = format!(
         "SELECT last_queued_transaction AS gtid, CAST(1000000 * UNIX_TIMESTAMP(\
@@ -140,13 +138,8 @@ pub(super) async fn drain(context: &mut CommandSession<'_>) -> Result<(), Comman
     let status = ChannelStatus::query(&mut context.session)
         .await?
         .unwrap_or_default();
-    if status.is_applying
-        && !context
-            .observe()
-            .await?
-            .executed
-            .contains(&status.retrieved)
-    {
+    let retrieved = &status.retrieved;
+    if status.is_applying && !context.observe().await?.executed.contains(retrieved) {
         return Err(CommandError::wrong_state(
             "transactions received from the source are still being applied",
         ));

@@ -29,8 +29,7 @@ pub(crate) async fn enter(context: &mut CommandSession<'_>) -> Result<(), Comman
         .any(|row| column_text(row, "scheduler").as_deref() == Some("ON"))
     {
         lock(&context.running.state).is_scheduler_suspended = true;
-        let statement = "SET GLOBAL event_scheduler=OFF";
-        context.execute(statement).await?;
+        context.execute("SET GLOBAL event_scheduler=OFF").await?;
     }
     let mut runtime = lock(&context.running.state);
     runtime.source.get_or_insert_with(|| SourceLink {
@@ -50,8 +49,7 @@ pub(crate) async fn leave(context: &mut CommandSession<'_>) -> Result<(), Comman
         lock(&context.running.state).source = None;
     }
     if lock(&context.running.state).is_scheduler_suspended {
-        let statement = "SET GLOBAL event_scheduler=ON";
-        context.execute(statement).await?;
+        context.execute("SET GLOBAL event_scheduler=ON").await?;
         lock(&context.running.state).is_scheduler_suspended = false;
     }
     Ok(())

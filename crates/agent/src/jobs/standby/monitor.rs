@@ -95,7 +95,6 @@ impl SourceConnection {
     }
 }
 
-/// What the standby primary reported.
 struct LocalState {
     target: Target,
     executed: GtidSet,
@@ -392,11 +391,8 @@ impl SourceMonitor<'_> {
 
     /// A verification takes time, during which the last state must not permit a promotion.
     fn withdraw_caught_up(&self) {
-        let state = lock(&self.running.state)
-            .source
-            .as_ref()
-            .map(|it| it.state.clone());
-        if state == Some(wire::source::SourceState::CaughtUp) {
+        let link = lock(&self.running.state).source.clone();
+        if link.is_some_and(|it| it.state == wire::source::SourceState::CaughtUp) {
             self.publish(SourceState::Connecting, None, None);
         }
     }

@@ -7,7 +7,7 @@ use mysql_async::{Conn, OptsBuilder, Row, SslOpts, prelude::Queryable};
 use tokio::time::timeout;
 use wire::source::{SOURCE_CA_FILE, SOURCE_CONFIG_FILE, SourceConfig, SourceTls};
 
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::options::Options;
 use crate::sql::catalog::{self, Catalog};
 use crate::sql::session::{SqlError, first_text};
@@ -39,10 +39,7 @@ impl Source {
                     "the source's connection settings have not reached the Pod yet",
                 ));
             }
-            Err(source) => {
-                let operation = "read the source's connection settings";
-                return Err(CommandError::Io { operation, source });
-            }
+            Err(error) => return Err(failed_to("read the source's connection settings")(error)),
         };
         let ca = is_verified(config.tls).then(|| options.tls_path(SOURCE_CA_FILE));
         Ok(Self { config, ca })
@@ -87,7 +84,7 @@ impl Source {
     async fn open(&self, options: OptsBuilder) -> Result<SourceSession, CommandError> {
         let options = options.init(vec![SESSION_SETTINGS]);
         let name = format!("{:?}", self.config);
-        match with_timeout("connect to", &name, QUERY_TIMEOUT, Conn::new(options)).await {
+        match with_timeout("connect to", &name, Conn::new(options)).await {
             Ok(conn) => Ok(SourceSession { conn, name }),
             // The driver passes on rustls's error only as text.
             Err(error) if error.to_string().contains("certificate not valid for name") => {
@@ -131,15 +128,8 @@ impl SourceSession {
     }
 
     pub(crate) async fn query(&mut self, statement: &str) -> Result<Vec<Row>, CommandError> {
-        self.query_with_timeout(statement, QUERY_TIMEOUT).await
-    }
-
-    pub(crate) async fn query_with_timeout(
-        &mut self,
-        statement: &str,
-        bound: Duration,
-    ) -> Result<Vec<Row>, CommandError> {
-        with_timeout("query", &self.name, bound, self.conn.query(statement)).await
+        let request = self.conn.query(statement);
+        with_timeout("query", &self.name, request).await
     }
 
     /// Returns the first column of each row.
@@ -147,35 +137,30 @@ impl SourceSession {
         &mut self,
         statement: &str,
     ) -> Result<Vec<String>, CommandError> {
-        Ok(first_columns(&self.query(statement).await?))
+        let rows = self.query(statement).await?;
+        Ok(rows.iter().filter_map(|row| row.get_opt(0)?.ok()).collect())
     }
 
     /// Reads `gtid_executed` or `gtid_purged`.
     pub(crate) async fn query_gtids(&mut self, variable: &str) -> Result<GtidSet, CommandError> {
-        let rows = self
-            .query(&format!("SELECT @@global.{variable} AS gtids"))
-            .await?;
+        let query = format!("SELECT @@global.{variable} AS gtids");
+        let rows = self.query(&query).await?;
         let text = first_text(&rows, "gtids");
         let gtids = text.and_then(|text| text.parse().ok());
         gtids.ok_or_else(|| CommandError::Failed(format!("{} has no valid {variable}", self.name)))
     }
 }
 
-pub(crate) fn first_columns(rows: &[Row]) -> Vec<String> {
-    rows.iter().filter_map(|row| row.get_opt(0)?.ok()).collect()
-}
-
 async fn with_timeout<T>(
     verb: &str,
     name: &str,
-    bound: Duration,
     request: impl Future<Output = Result<T, mysql_async::Error>>,
 ) -> Result<T, CommandError> {
-    let cause = match timeout(bound, request).await {
+    let cause = match timeout(QUERY_TIMEOUT, request).await {
         Ok(Ok(value)) => return Ok(value),
         Ok(Err(mysql_async::Error::Server(error))) => error.to_string(),
         Ok(Err(error)) => root_cause(&error),
-        Err(_) => format!("no response within {} s", bound.as_secs()),
+        Err(_) => format!("no response within {} s", QUERY_TIMEOUT.as_secs()),
     };
     Err(CommandError::Failed(format!(
         "failed to {verb} {name}: {cause}"

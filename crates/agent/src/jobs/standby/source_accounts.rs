@@ -28,7 +28,6 @@ struct Account {
 #[derive(PartialEq, Eq)]
 pub(super) struct SourceAccounts {
     accounts: Vec<Account>,
-    /// Descriptions of what the target rejected.
     skipped: Vec<String>,
 }
 

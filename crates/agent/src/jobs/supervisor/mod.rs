@@ -112,7 +112,6 @@ async fn watch_for_shutdown(record_store: &RecordStore, running: &RunningMysqld)
     }
 }
 
-/// Rescans the volume and publishes the exit.
 async fn handle_exit(
     agent: &Arc<Agent>,
     running: &RunningMysqld,
@@ -179,7 +178,6 @@ async fn handle_exit(
     drop(agent.volume_status.spawn_scan_checkpoint(scanned));
 }
 
-/// Polls mysqld indefinitely, reconnecting as needed.
 async fn poll_with_reconnect(
     agent: &Arc<Agent>,
     running: &Arc<RunningMysqld>,
@@ -293,7 +291,7 @@ async fn complete_startup(
         tracing::warn!(%error, "failed to save the working my.cnf");
     }
     lock(&running.state).startup_complete = true;
-    agent.mysqld_slot.reset_failed_starts();
+    agent.mysqld_slot.failed_starts.store(0, Ordering::Relaxed);
     Ok(())
 }
 
@@ -314,9 +312,8 @@ async fn persist_purged_gtids(
         return Ok(());
     }
     let remembered = record_store.update(|record| record.unlogged = record.unlogged.union(&purged));
-    remembered
-        .map(drop)
-        .map_err(|error| SqlError::unexpected(statement, error))
+    remembered.map_err(|error| SqlError::unexpected(statement, error))?;
+    Ok(())
 }
 
 #[cfg(test)]

@@ -49,7 +49,6 @@ struct AppliedState {
 }
 
 impl ServerConfig {
-    /// Selects the configuration and writes the file that mysqld reads.
     pub(crate) fn prepare(options: &Options) -> io::Result<Self> {
         let selected = SelectedConfig::select(options)?;
         let started_with = OptionFile::parse(&selected.text);

@@ -3,11 +3,9 @@
 
 use std::time::{Duration, Instant};
 
-/// Entries forwarded per window.
 const ENTRIES_MAX: u32 = 200;
 const WINDOW: Duration = Duration::from_secs(10);
 
-/// Counts forwarded and skipped entries in the current window.
 #[derive(Debug)]
 pub(super) struct RateLimiter {
     window_start: Instant,

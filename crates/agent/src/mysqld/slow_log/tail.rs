@@ -87,7 +87,6 @@ impl FileTailer {
         Ok(bytes)
     }
 
-    /// Frees the consumed part of the file.
     pub(super) fn free_consumed_bytes(&mut self) {
         if self.freed == self.read {
             return;

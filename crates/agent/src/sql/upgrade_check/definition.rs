@@ -126,7 +126,6 @@ impl ObjectKind {
         }
     }
 
-    /// The column of `SHOW CREATE` that holds the statement.
     pub(super) const fn statement_column(self) -> &'static str {
         match self {
             Self::Table => "Create Table",
@@ -177,7 +176,6 @@ impl Definition {
         names.map(|it| it[1].clone()).collect()
     }
 
-    /// Returns each breakage with the words that cause it.
     pub(super) fn breakages(&self, schema: &Schema) -> BTreeMap<Breakage, BTreeSet<String>> {
         let tokens = self.lower_case_tokens();
         let tokens: Vec<&str> = tokens.iter().map(String::as_str).collect();

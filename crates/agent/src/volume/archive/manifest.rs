@@ -98,7 +98,6 @@ pub(crate) fn list(archive_dir: &Path) -> io::Result<Vec<RollbackArchive>> {
     Ok(archives)
 }
 
-/// Lists the archives together with their files.
 pub(crate) fn list_with_files(archive_dir: &Path) -> io::Result<Vec<RollbackArchiveListing>> {
     let with_files = |archive: RollbackArchive| {
         let mut files = Vec::new();

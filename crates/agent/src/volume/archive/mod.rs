@@ -23,7 +23,6 @@ use super::on_disk::{VolumeScanError, read_log_index};
 use manifest::{ArchiveLock, MANIFEST_FILE, write_manifest};
 pub(crate) use manifest::{list, list_with_files};
 
-/// A rollback archive could not be written.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ArchiveError {
     #[error(transparent)]
@@ -41,7 +40,6 @@ fn io_error(path: &Path) -> impl Fn(io::Error) -> ArchiveError + Copy {
     }
 }
 
-/// The server, retained GTIDs and method of a rollback.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RollbackMetadata<'a> {
     pub(crate) uuid: Uuid,
@@ -69,7 +67,6 @@ impl RollbackMetadata<'_> {
     }
 }
 
-/// The logs to include in an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LogSelection {
     /// Binlogs and relay logs.
@@ -87,7 +84,6 @@ pub(crate) fn archive_logs(
     logs: LogSelection,
 ) -> Result<(), ArchiveError> {
     let _lock = ArchiveLock::acquire(archive_dir)?;
-
     let files = logs_to_archive(datadir, on_disk, rolled_back, logs)?;
     let (name, directory) = choose_directory(
         archive_dir,
@@ -117,7 +113,6 @@ pub(crate) fn archive_binlog_range(
     range: &TruncationRange,
 ) -> Result<(), ArchiveError> {
     let _lock = ArchiveLock::acquire(archive_dir)?;
-
     let (name, directory) = choose_directory(
         archive_dir,
         &metadata.archive_name(),
@@ -134,7 +129,6 @@ pub(crate) fn archive_binlog_range(
     write_manifest(archive_dir, metadata.manifest(name, &range.gtids, bytes))
 }
 
-/// Reads the binlog header followed by the range to truncate.
 fn read_binlog_range(binlog: &Path, range: &TruncationRange) -> io::Result<impl Read + use<>> {
     let head = File::open(binlog)?.take(range.header_end);
     let mut body = File::open(binlog)?;
@@ -192,7 +186,6 @@ fn choose_directory(
     }
 }
 
-/// Whether the directory has no manifest, or one for the same GTIDs.
 fn has_compatible_manifest(directory: &Path, rolled_back: &GtidSet) -> Result<bool, ArchiveError> {
     let manifest = directory.join(MANIFEST_FILE);
     match fs::read(&manifest) {

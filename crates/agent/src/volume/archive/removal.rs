@@ -17,7 +17,6 @@ use crate::volume::record::{AgentRecordError, read_rollback_marker};
 /// Temporary name of an archive that is being deleted.
 pub(crate) const DELETING_DIR: &str = "dropped";
 
-/// An archive could not be deleted.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ArchiveRemovalError {
     #[error(transparent)]

@@ -20,7 +20,6 @@ const TRANSACTIONS_MAX: u32 = 10_000;
 /// Pairs of schema and table name.
 pub(crate) type TableNames = BTreeSet<(String, String)>;
 
-/// A scan of consecutive relay logs.
 #[derive(Debug)]
 pub(crate) struct MemoryChangeScan<'a> {
     /// The complete transactions that change only MEMORY tables, in log order.

@@ -14,11 +14,9 @@ use no_op::NoOpGtids;
 const MAGIC: [u8; 4] = [0xfe, b'b', b'i', b'n'];
 const MAGIC_ENCRYPTED: [u8; 4] = [0xfd, b'b', b'i', b'n'];
 const HEADER_BYTES: usize = 19;
-/// Offset of the flags in the event header.
 const FLAGS_OFFSET: usize = 17;
 /// Enough of a Query event to see whether it is BEGIN, for every database name.
 const QUERY_PREFIX: u64 = 4 * 1024;
-/// Maximum bytes read from a Previous_gtids event.
 const GTID_EVENT_BYTES_MAX: u64 = 256 * 1024 * 1024;
 const IN_USE: u8 = 1;
 /// The order is not reported for files with more GTID intervals than this.
@@ -44,7 +42,6 @@ mod kind {
     pub(super) const GTID_TAGGED: u8 = 42;
 }
 
-/// A log file could not be parsed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BinlogError {
     #[error("the file is encrypted")]
@@ -74,13 +71,11 @@ pub(crate) struct BinlogScan {
     pub(crate) stopped: bool,
     /// End of the last complete transaction, or of the last event outside one.
     pub(crate) complete: u64,
-    /// Offset of the next event.
     next: u64,
     #[serde(skip)]
     open: Option<OpenTransaction>,
 }
 
-/// A transaction whose end was not seen yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct OpenTransaction {
     gtid: Option<Gtid>,
@@ -89,7 +84,6 @@ struct OpenTransaction {
     is_no_op: bool,
 }
 
-/// GTID intervals in file order.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GtidSequence {
     intervals: Vec<GtidSet>,
@@ -130,7 +124,6 @@ struct EventHeader {
 }
 
 impl BinlogScan {
-    /// Scans a whole file.
     #[cfg(test)]
     pub(crate) fn from_file(file: impl Read + Seek) -> Result<Self, BinlogError> {
         let mut scan = Self::default();
@@ -143,7 +136,6 @@ impl BinlogScan {
         self.resume_with_callback(file, |_, _| {})
     }
 
-    /// Whether the scan ended inside a transaction.
     pub(crate) const fn is_in_transaction(&self) -> bool {
         self.open.is_some()
     }

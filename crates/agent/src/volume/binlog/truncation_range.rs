@@ -7,7 +7,6 @@ use gtid::{Gtid, GtidSet};
 
 use super::{BinlogError, BinlogScan, EventHeader, kind};
 
-/// The range of a binlog to truncate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TruncationRange {
     /// End of the file header: the format description and Previous_gtids events.
@@ -16,11 +15,9 @@ pub(crate) struct TruncationRange {
     pub(crate) start: u64,
     /// End of the last complete transaction. A partial one may follow.
     pub(crate) end: u64,
-    /// The transactions to remove.
     pub(crate) gtids: GtidSet,
 }
 
-/// Why a binlog cannot be truncated.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TruncationRangeError {
     #[error(transparent)]
@@ -61,7 +58,6 @@ impl TruncationRange {
     }
 }
 
-/// State accumulated during the scan.
 #[derive(Default)]
 struct TruncationPointFinder {
     header_end: Option<u64>,

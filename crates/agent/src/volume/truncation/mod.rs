@@ -17,7 +17,6 @@ use super::binlog::truncation_range::{TruncationRange, TruncationRangeError};
 use super::durable;
 use super::on_disk::{VolumeScanError, read_log_index, read_server_uuid};
 
-/// A truncation step failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TruncationError {
     #[error(transparent)]
@@ -37,6 +36,14 @@ pub(crate) enum TruncationError {
     },
     #[error(transparent)]
     Archive(#[from] ArchiveError),
+}
+
+fn io_error(operation: &'static str, path: &Path) -> impl Fn(io::Error) -> TruncationError + Copy {
+    move |source| TruncationError::Io {
+        operation,
+        path: path.to_owned(),
+        source,
+    }
 }
 
 impl TruncationError {
@@ -61,7 +68,6 @@ pub(crate) enum TruncationStep {
     /// Saves the transactions and deletes auto.cnf. With its old UUID, the server would reuse their
     /// GTIDs (fact 21).
     Archive(TruncationRange),
-    /// Truncates the last binlog.
     Truncate(TruncationRange),
 }
 
@@ -74,7 +80,6 @@ impl std::fmt::Display for TruncationStep {
     }
 }
 
-/// A binlog truncation in progress.
 pub(crate) struct BinlogTruncator<'a> {
     pub(crate) datadir: &'a Path,
     pub(crate) archive: &'a Path,
@@ -111,18 +116,10 @@ impl BinlogTruncator<'_> {
             TruncationStep::Archive(range) => {
                 archive_binlog_range(&binlog, self.archive, self.rollback_metadata(), range)?;
                 let path = self.datadir.join("auto.cnf");
-                durable::remove_file(&path).map_err(|source| TruncationError::Io {
-                    operation: "remove",
-                    path,
-                    source,
-                })
+                durable::remove_file(&path).map_err(io_error("remove", &path))
             }
             TruncationStep::Truncate(range) => {
-                durable::truncate(&binlog, range.start).map_err(|source| TruncationError::Io {
-                    operation: "truncate",
-                    path: binlog,
-                    source,
-                })
+                durable::truncate(&binlog, range.start).map_err(io_error("truncate", &binlog))
             }
         }
     }
@@ -134,11 +131,7 @@ pub(crate) fn find_truncation_range(
     kept: &GtidSet,
 ) -> Result<(PathBuf, Option<TruncationRange>), TruncationError> {
     let path = last_binlog(datadir)?;
-    let io = |source| TruncationError::Io {
-        operation: "read",
-        path: path.clone(),
-        source,
-    };
+    let io = io_error("read", &path);
     let file = File::open(&path).map_err(io)?;
     let linked = file.metadata().map_err(io)?.nlink() > 1;
     let range = TruncationRange::find(file, kept).map_err(|source| TruncationError::Range {
@@ -156,11 +149,7 @@ fn last_binlog(datadir: &Path) -> Result<PathBuf, TruncationError> {
     let files = read_log_index(datadir, layout::BINLOG_BASENAME)?;
     files.into_iter().next_back().ok_or_else(|| {
         let path = datadir.join(format!("{}.index", layout::BINLOG_BASENAME));
-        TruncationError::Io {
-            operation: "read",
-            path,
-            source: io::ErrorKind::NotFound.into(),
-        }
+        io_error("read", &path)(io::ErrorKind::NotFound.into())
     })
 }
 
@@ -188,7 +177,6 @@ pub(crate) fn check_truncatable(on_disk: &DataDirState, errant: &GtidSet) -> Res
     Ok(())
 }
 
-/// Estimates the disk space needed for the rollback archive.
 pub(crate) fn required_archive_bytes(range: &TruncationRange) -> u64 {
     range.header_end + (range.end - range.start) + 1024 * 1024
 }

@@ -4,10 +4,8 @@
 use super::text::{Labels, MetricFamily, MetricType, MetricsEncoder};
 use super::value::parse_metric_value;
 
-/// Names and values returned by mysqld.
 pub(super) type NameValuePairs = Vec<(String, String)>;
 
-/// One sample of MySQL's status and variables.
 #[derive(Debug)]
 pub(super) struct MysqlStats {
     /// `SHOW GLOBAL STATUS`.
@@ -48,7 +46,6 @@ pub(super) fn add_mysql_metrics(text: &mut MetricsEncoder, stats: Option<&MysqlS
     let up = u8::from(stats.is_some());
     text.gauge("mysql_up", "1 if mysqld responds to queries", up);
     let Some(stats) = stats else { return };
-
     for (name, value) in numeric_values(&stats.status) {
         add_status(text, &name, value);
     }

@@ -112,7 +112,6 @@ async fn serve(options: &Options, running: &RunningMysqld) {
     }
 }
 
-/// A comparison in progress.
 struct Run {
     comparer: Comparer,
     servers: Option<Servers>,
@@ -251,7 +250,6 @@ impl Service<'_> {
     }
 }
 
-/// Why a step was not taken.
 enum Interruption {
     /// The monitor reports the cause.
     NotReplicating,

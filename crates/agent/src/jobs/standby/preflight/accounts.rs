@@ -27,7 +27,6 @@ const PRIVILEGES: &str = "ALLOW_NONEXISTENT_DEFINER APPLICATION_PASSWORD_ADMIN A
 const IS_BUILT_IN: &str = "host='localhost' \
      AND user IN ('root', 'mysql.sys', 'mysql.session', 'mysql.infoschema')";
 
-/// Facts about a row of `mysql.user`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Property {
     Unlocked,

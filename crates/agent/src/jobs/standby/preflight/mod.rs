@@ -61,7 +61,6 @@ pub(crate) struct Target {
     pub(crate) lower_case_table_names: String,
 }
 
-/// The source's configuration.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct SourceFacts {
     variables: BTreeMap<String, String>,
@@ -82,7 +81,6 @@ impl SourceFacts {
     /// Omits what the account may not read, so that the other obstacles are still found.
     pub(crate) async fn query(source: &mut SourceSession) -> Result<Self, CommandError> {
         let variables = source.query(VARIABLES_QUERY).await?;
-
         let grants = source.query_texts("SHOW GRANTS").await?;
         let mut facts = Self {
             variables: variables_of(&variables),
@@ -391,7 +389,6 @@ async fn check_clients(
     Ok((theirs, ours))
 }
 
-/// The obstacle in the GTID history of a standby that has data, if any.
 pub(crate) fn history_obstacle(
     executed: &GtidSet,
     source_executed: &GtidSet,

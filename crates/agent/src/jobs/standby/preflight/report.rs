@@ -43,7 +43,6 @@ impl Finding {
         })
     }
 
-    /// The message with all names.
     pub(crate) fn message(&self) -> String {
         self.with_names(&self.names.join(", "))
     }
@@ -78,9 +77,7 @@ impl Finding {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Report {
-    /// The method of the initial copy, if one is planned.
     pub(crate) method: Option<SeedMethod>,
-    /// The size of the tables to copy.
     pub(crate) table_bytes: Option<u64>,
     /// These prevent the copy.
     pub(crate) obstacles: Vec<Finding>,
@@ -88,7 +85,6 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// All obstacles, if there are any.
     pub(crate) fn summarize_obstacles(&self) -> Option<String> {
         let summaries: Vec<String> = self.obstacles.iter().map(Finding::summary).collect();
         (!summaries.is_empty()).then(|| summaries.join(" "))

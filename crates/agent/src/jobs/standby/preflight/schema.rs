@@ -30,7 +30,6 @@ const FLOAT_COUNTERS_QUERY: &str = "SELECT CONCAT(table_schema, '.', table_name)
      WHERE data_type IN ('float', 'double') AND extra LIKE '%auto_increment%'";
 const RESERVED_SINCE_8_0: [&str; 5] = ["intersect", "manual", "parallel", "qualify", "tablesample"];
 
-/// Why an object cannot be migrated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Defect {
     Engine,
@@ -141,7 +140,6 @@ pub(super) fn table_defects(definition: &str, missing: &Missing) -> BTreeSet<Def
     defects.collect()
 }
 
-/// Returns the size of the source's InnoDB tables.
 pub(super) async fn query_bytes(source: &mut impl Catalog) -> Result<u64, SqlError> {
     let query = format!("SELECT SUM(data_length + index_length) {USER_TABLES} AND engine='InnoDB'");
     Ok(source.names(&query).await?.concat().parse().unwrap_or(0))

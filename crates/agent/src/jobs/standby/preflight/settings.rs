@@ -57,7 +57,6 @@ const COPY_BYTES_PER_SECOND: u64 = 16 << 20;
 const COPY_SECONDS_MIN: u64 = 60;
 const ADVISED_RETENTION_SECONDS: u64 = 24 * 3600;
 
-/// How long the source keeps its binary logs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Retention {
     Unlimited,

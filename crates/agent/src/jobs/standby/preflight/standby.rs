@@ -15,14 +15,12 @@ pub(super) const NATIVE_PASSWORD: &str = "mysql_native_password";
 pub(crate) struct Standby {
     pub(crate) version: String,
     pub(crate) file: OptionFile,
-    /// The user of the application Secret.
     pub(crate) app_user: Option<String>,
     pub(crate) free_bytes: Option<u64>,
     /// Known only once the cluster has its data.
     pub(crate) live: Option<LiveStandby>,
 }
 
-/// What a running standby reports.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LiveStandby {
     pub(super) variables: BTreeMap<String, String>,
@@ -118,7 +116,6 @@ impl Extensions {
         })
     }
 
-    /// Whether this server has a plugin of `source`.
     pub(super) fn has_plugin(&self, name: &str, source: &Self) -> bool {
         let library = source.plugins.get(name).filter(|it| !it.is_empty());
         self.plugins.contains_key(name)

@@ -15,7 +15,6 @@ const INTERRUPTED: &str = "the agent stopped during the copy, for example becaus
 /// The attempts with one set of settings.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Record {
-    /// A digest of the settings.
     settings: String,
     /// By [`signature`].
     counts: BTreeMap<String, u32>,
@@ -40,7 +39,6 @@ impl Failures {
         failures
     }
 
-    /// Explains why no copy may start with these settings.
     pub(super) fn stop_message(&self, settings: &str) -> Option<String> {
         let record = Some(&self.record).filter(|it| it.settings == settings)?;
         let counts = || record.counts.values().copied();

@@ -108,7 +108,6 @@ async fn wait_for_change(options: &Options, settings: &str) {
     }
 }
 
-/// A copy that has passed the preflight.
 struct SeedPlan {
     source: Source,
     facts: SourceFacts,

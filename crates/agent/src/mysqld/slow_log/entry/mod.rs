@@ -6,7 +6,6 @@
 /// Longer statements are truncated and flagged.
 pub(super) const STATEMENT_BYTES_MAX: usize = 4096;
 
-/// Statement text, possibly truncated.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Statement {
     buffer: Vec<u8>,
@@ -14,7 +13,6 @@ pub(super) struct Statement {
     truncated: bool,
 }
 
-/// One slow log entry.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct SlowLogEntry {
     pub(super) mysqld_time: String,
@@ -33,7 +31,6 @@ pub(super) struct SlowLogEntry {
     pub(super) statement_bytes: u64,
 }
 
-/// Incrementally parses bytes into entries.
 #[derive(Debug, Default)]
 pub(super) struct SlowLogParser {
     line: LineBuffer,
@@ -43,7 +40,6 @@ pub(super) struct SlowLogParser {
     unparsed_lines: u64,
 }
 
-/// The parser's position within an entry.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 enum ParserState {
     #[default]
@@ -79,7 +75,6 @@ impl SlowLogParser {
         entries
     }
 
-    /// Takes the pending entry if it appears complete.
     pub(super) fn take_complete_entry(&mut self) -> Option<SlowLogEntry> {
         match self.state {
             ParserState::Complete if self.line.bytes == 0 => self.flush(),
@@ -226,14 +221,10 @@ impl SlowLogEntry {
             self.statement_bytes -= 1;
         }
         let bytes = usize::try_from(self.statement_bytes).unwrap_or(usize::MAX);
-        let Statement {
-            buffer,
-            text,
-            truncated,
-        } = &mut self.statement;
+        let mut buffer = std::mem::take(&mut self.statement.buffer);
         buffer.truncate(bytes);
-        *truncated = bytes > buffer.len();
-        *text = String::from_utf8_lossy(&std::mem::take(buffer)).into_owned();
+        self.statement.truncated = bytes > buffer.len();
+        self.statement.text = String::from_utf8_lossy(&buffer).into_owned();
         self
     }
 }
