@@ -12,7 +12,7 @@ use wire::{
 use super::{access, fence, promote};
 use crate::error::CommandError;
 use crate::operations::CommandSession;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError, first_text};
 use crate::state::Agent;
 use crate::state::mysqld_slot::MysqldSlot;
 use crate::state::running::RunningMysqld;
@@ -26,7 +26,6 @@ const ARCHIVER_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How long `Stop` waits before replying. Most shutdowns finish sooner.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Kills mysqld with SIGKILL.
 pub(crate) async fn kill(mysqld_slot: &MysqldSlot) -> CommandOutcome {
     fence::kill_mysqld(mysqld_slot).await;
     CommandOutcome::Done
@@ -51,12 +50,8 @@ pub(crate) async fn shut_down_mysqld(agent: &Arc<Agent>) {
     let Some(running) = agent.mysqld_slot.running() else {
         return;
     };
-    match timeout(
-        READ_ONLY_TIMEOUT * 3,
-        request_clean_shutdown(agent, &running),
-    )
-    .await
-    {
+    let request = request_clean_shutdown(agent, &running);
+    match timeout(READ_ONLY_TIMEOUT * 3, request).await {
         Ok(Ok(())) => {
             let seconds = agent.options.shutdown_timeout_seconds;
             if timeout(Duration::from_secs(seconds), running.child.wait())
@@ -128,7 +123,7 @@ async fn wait_for_archiver(session: &mut Session) -> Result<(), SqlError> {
     let deadline = Instant::now() + ARCHIVER_TIMEOUT;
     while Instant::now() < deadline {
         let rows = session.query(&query).await?;
-        let has_all = rows.first().and_then(|row| column_text(row, "has_all"));
+        let has_all = first_text(&rows, "has_all");
         if has_all.as_deref() != Some("0") {
             return Ok(());
         }

@@ -21,7 +21,6 @@ use crate::tls::config::{TlsError, client_config};
 /// Limits the whole request, and thereby the age of a response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A peer status request failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PeerRequestError {
     #[error(transparent)]
@@ -43,15 +42,6 @@ pub(crate) enum PeerRequestError {
     InvalidResponse(String),
     #[error("no response within {} ms", REQUEST_TIMEOUT.as_millis())]
     Timeout,
-}
-
-pub(crate) async fn fetch_peer_status(
-    options: &Options,
-    member: &TopologyMember,
-) -> Result<PeerReport, PeerRequestError> {
-    request_peer_status(options, member)
-        .await
-        .map(peer_from_wire)
 }
 
 pub(crate) async fn request_peer_status(
@@ -106,7 +96,7 @@ async fn send_status_request(
     Ok(http1::json(response)?)
 }
 
-fn peer_from_wire(status: PeerStatus) -> PeerReport {
+pub(crate) fn peer_from_wire(status: PeerStatus) -> PeerReport {
     PeerReport {
         incarnation: status.incarnation,
         seen_version: Version(status.highest_revision.version),

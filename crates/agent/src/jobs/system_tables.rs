@@ -9,7 +9,7 @@ use server::{
 };
 use tokio::time::timeout;
 
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::mysqld::child::ProcessManager;
 use crate::mysqld::config_validation::{missing_libraries, query_names};
 use crate::mysqld::my_cnf;
@@ -152,7 +152,6 @@ impl SystemTables {
     }
 }
 
-/// The cause that a warning reports.
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// Gives a new temporary server the time zones and components of an instance. A failure is only
@@ -162,10 +161,7 @@ pub(crate) async fn complete_temporary(
     children: &ProcessManager,
     login: &Login,
 ) -> Result<(), CommandError> {
-    let file = my_cnf::read_selected(options).map_err(|source| CommandError::Io {
-        operation: "read my.cnf",
-        source,
-    })?;
+    let file = my_cnf::read_selected(options).map_err(failed_to("read my.cnf"))?;
     let loaded = async {
         let script = convert_zoneinfo(options, children).await?;
         Ok::<_, Failure>(insert_time_zones(login, &time_zones::statements(&script)?).await?)
@@ -195,7 +191,6 @@ async fn insert_time_zones(login: &Login, statements: &[&str]) -> Result<(), Sql
     Ok(())
 }
 
-/// Returns the script that loads the image's time zone database.
 async fn convert_zoneinfo(options: &Options, children: &ProcessManager) -> Result<String, Failure> {
     let path = options.tmp_dir.join("time-zones.sql");
     let mut command = Command::new(options.mysqld.with_file_name(CONVERTER));

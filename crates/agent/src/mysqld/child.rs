@@ -29,8 +29,7 @@ use crate::mysqld::error_log::ErrorLog;
 use crate::util::lock;
 use crate::volume::durable;
 
-/// The exit code or terminating signal of a child process.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct ChildExitStatus {
     pub(crate) code: Option<i32>,
     pub(crate) signal: Option<i32>,
@@ -48,13 +47,11 @@ impl std::fmt::Display for ChildExitStatus {
 
 type ExitWaiters = Mutex<BTreeMap<i32, watch::Sender<Option<ChildExitStatus>>>>;
 
-/// Spawns and reaps child processes.
 #[derive(Debug, Clone)]
 pub(crate) struct ProcessManager {
     waiters: Arc<ExitWaiters>,
 }
 
-/// A handle to a child process.
 #[derive(Debug)]
 pub(crate) struct ChildProcess {
     pid: Pid,
@@ -64,7 +61,6 @@ pub(crate) struct ChildProcess {
 }
 
 impl ProcessManager {
-    /// Starts the reaper task.
     pub(crate) fn start_reaper() -> io::Result<Self> {
         let waiters = Arc::new(ExitWaiters::default());
         let mut exits = signal(SignalKind::child())?;
@@ -96,7 +92,6 @@ impl ProcessManager {
         self.spawn_with_stdout(command, Stdio::null())
     }
 
-    /// Like `spawn`, with a destination for standard output.
     pub(crate) fn spawn_with_stdout(
         &self,
         command: &mut Command,
@@ -126,21 +121,9 @@ impl ProcessManager {
 fn reap_all(waiters: &ExitWaiters) {
     let mut waiters = lock(waiters);
     loop {
-        let (pid, exit_status) = match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
-            Ok(WaitStatus::Exited(pid, code)) => (
-                pid,
-                ChildExitStatus {
-                    code: Some(code),
-                    signal: None,
-                },
-            ),
-            Ok(WaitStatus::Signaled(pid, signal, _)) => (
-                pid,
-                ChildExitStatus {
-                    code: None,
-                    signal: Some(signal as i32),
-                },
-            ),
+        let (pid, code, signal) = match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
+            Ok(WaitStatus::Exited(pid, code)) => (pid, Some(code), None),
+            Ok(WaitStatus::Signaled(pid, signal, _)) => (pid, None, Some(signal as i32)),
             Ok(WaitStatus::StillAlive) | Err(Errno::ECHILD) => return,
             Ok(_) | Err(Errno::EINTR) => continue,
             Err(error) => {
@@ -149,7 +132,7 @@ fn reap_all(waiters: &ExitWaiters) {
             }
         };
         if let Some(waiter) = waiters.remove(&pid.as_raw()) {
-            let _no_receiver = waiter.send(Some(exit_status));
+            let _no_receiver = waiter.send(Some(ChildExitStatus { code, signal }));
         }
     }
 }
@@ -168,15 +151,9 @@ impl ChildProcess {
     pub(crate) async fn wait(&self) -> ChildExitStatus {
         let mut exit_status = self.exit_status.clone();
         match exit_status.wait_for(Option::is_some).await {
-            Ok(value) => value.unwrap_or(ChildExitStatus {
-                code: None,
-                signal: None,
-            }),
+            Ok(value) => value.unwrap_or_default(),
             // The reaper has stopped because the agent is exiting.
-            Err(_) => ChildExitStatus {
-                code: None,
-                signal: None,
-            },
+            Err(_) => ChildExitStatus::default(),
         }
     }
 
@@ -195,7 +172,6 @@ impl ChildProcess {
         self.signal(Signal::SIGTERM);
     }
 
-    /// Whether the agent itself requested a shutdown.
     pub(crate) fn is_shutdown_requested(&self) -> bool {
         self.is_shutdown_requested.load(Ordering::Relaxed)
     }

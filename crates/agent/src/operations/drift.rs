@@ -7,7 +7,6 @@ use crate::sql::session::{Session, SqlError, column_text};
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
 
-/// A forced variable and its value.
 pub(crate) type Setting = (&'static str, String);
 
 /// Variables that block writes. `read_only` is last because it outlasts `super_read_only`.
@@ -23,7 +22,6 @@ pub(crate) fn desired_variables(running: &RunningMysqld, level: DurabilityLevel)
     desired
 }
 
-/// Returns the forced variables that differ from their required values.
 pub(crate) async fn find_drift(
     session: &mut Session,
     forced: &[(&'static str, String)],
@@ -37,21 +35,14 @@ pub(crate) async fn find_drift(
     let Some(row) = rows.first() else {
         return Ok(Vec::new());
     };
-    Ok(forced
-        .iter()
-        .map(|(name, want)| {
-            (
-                name,
-                want,
-                column_text(row, name).unwrap_or_else(|| "NULL".to_owned()),
-            )
-        })
-        .filter(|(_, want, have)| *want != have)
-        .map(|(name, want, have)| SettingDrift {
+    let drift = forced.iter().filter_map(|(name, want)| {
+        let have = column_text(row, name).unwrap_or_else(|| "NULL".to_owned());
+        (*want != have).then(|| SettingDrift {
             name: (*name).to_owned(),
             want: want.clone(),
             have,
             restart: !is_dynamic(name),
         })
-        .collect())
+    });
+    Ok(drift.collect())
 }

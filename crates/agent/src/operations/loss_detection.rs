@@ -28,7 +28,6 @@ pub(crate) async fn check_loss_at_startup(
     recheck_missing_gtids(record_store, session, QueryTimeout::Standard, &expected).await
 }
 
-/// Compares a poll result with the previous one before it is published.
 pub(crate) async fn check_loss_since_last_poll(
     published: &PublishedState,
     record_store: &RecordStore,
@@ -53,8 +52,5 @@ async fn recheck_missing_gtids(
     let actual = observe::received_gtids(session, query_timeout).await?;
     record_store
         .record_loss_if_missing(expected, &actual)
-        .map_err(|error| SqlError::UnexpectedResult {
-            statement: "renew incarnation".to_owned(),
-            detail: error.to_string(),
-        })
+        .map_err(|error| SqlError::unexpected("renew incarnation", error))
 }

@@ -45,7 +45,6 @@ use terminate::terminate;
 
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A fatal agent error.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RunError {
     #[error("failed to {operation}: {source}")]
@@ -93,21 +92,14 @@ pub(crate) async fn run(options: Options, level: logs::LogLevelHandle) -> Result
     let serving = serve(&agent, api_listener, probes);
     tokio::pin!(serving);
     tokio::select! {
-        never = &mut serving => return Err(into_error(never)),
+        Err(error) = &mut serving => return Err(error),
         _ = terminations.recv() => {}
         _ = interrupts.recv() => {}
     }
     // Keep serving commands so that the operator can perform a switchover.
     tokio::select! {
-        never = &mut serving => Err(into_error(never)),
+        Err(error) = &mut serving => Err(error),
         () = terminate(&agent) => Ok(()),
-    }
-}
-
-fn into_error(serving: Result<Infallible, RunError>) -> RunError {
-    match serving {
-        Ok(never) => match never {},
-        Err(error) => error,
     }
 }
 
@@ -174,7 +166,6 @@ async fn read_record(options: &Options, published: &PublishedState) -> AgentReco
     }
 }
 
-/// Removes temporary files left by a previous agent process.
 fn remove_temporary_files(options: &Options) {
     for directory in [
         options.preinitialized_dir(),

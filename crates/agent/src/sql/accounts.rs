@@ -6,13 +6,11 @@ use std::{collections::BTreeSet, fmt::Write, time::Duration};
 use sha2::{Digest, Sha256};
 
 use super::quote;
-use super::session::{Session, SqlError, column_text};
+use super::session::{Session, SqlError, column_text, column_texts, first_text};
 use crate::options::Options;
 use crate::tls::certificate::SubjectPattern;
 
-/// The agent's own account.
 pub(crate) const AGENT_USER: &str = "katazuke_agent";
-/// The account for interactive administration.
 pub(crate) const ADMIN_USER: &str = "katazuke_admin";
 /// Matches the results of [`replication_user_name`].
 const REPLICATION_USER_PATTERN: &str =
@@ -21,10 +19,8 @@ const REPLICATION_USER_PATTERN: &str =
 pub(crate) const OWN_CONNECTION_LIMIT: &str = "WITH MAX_USER_CONNECTIONS 100000";
 /// Lets the agent restore a password regardless of the server's reuse policy.
 pub(crate) const NO_PASSWORD_HISTORY: &str = "PASSWORD HISTORY 0 PASSWORD REUSE INTERVAL 0 DAY";
-/// MySQL's limit on user name length.
 const USER_LENGTH_MAX: usize = 32;
 
-/// The replication account of one instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ReplicationAccount {
     pub(crate) user: String,
@@ -100,7 +96,6 @@ pub(crate) fn is_replication_user(column: &str) -> String {
     format!("(LEFT({column}, 3) = 'kz_' AND {column} REGEXP '{REPLICATION_USER_PATTERN}')")
 }
 
-/// SQL condition that selects replication accounts in `mysql.user`.
 pub(crate) fn is_replication_account() -> String {
     format!("host='%' AND {}", is_replication_user("user"))
 }
@@ -138,16 +133,11 @@ pub(crate) async fn unlocked_accounts_match(
     session: &mut Session,
     peers: &[ReplicationAccount],
 ) -> Result<bool, SqlError> {
-    let unlocked = session
-        .query(&format!(
-            "SELECT user AS user FROM mysql.user WHERE {} AND account_locked='N'",
-            is_replication_account()
-        ))
-        .await?;
-    let unlocked: BTreeSet<String> = unlocked
-        .iter()
-        .filter_map(|row| column_text(row, "user"))
-        .collect();
+    let query = format!(
+        "SELECT user AS user FROM mysql.user WHERE {} AND account_locked='N'",
+        is_replication_account()
+    );
+    let unlocked: BTreeSet<String> = column_texts(&session.query(&query).await?, "user");
     let desired = peers.iter().map(|peer| peer.user.clone()).collect();
     Ok(unlocked == desired)
 }
@@ -164,17 +154,10 @@ async fn apply_account_changes(
     for statement in peers.iter().flat_map(ReplicationAccount::enable_statements) {
         session.execute(&statement).await?;
     }
-    let users = session
-        .query(&format!(
-            "SELECT user AS user FROM mysql.user WHERE {}",
-            is_replication_account()
-        ))
-        .await?;
-    let others: Vec<String> = users
-        .iter()
-        .filter_map(|row| column_text(row, "user"))
-        .filter(|user| peers.iter().all(|peer| peer.user != *user))
-        .collect();
+    let condition = is_replication_account();
+    let query = format!("SELECT user AS user FROM mysql.user WHERE {condition}");
+    let mut others: Vec<String> = column_texts(&session.query(&query).await?, "user");
+    others.retain(|user| peers.iter().all(|peer| peer.user != *user));
     for user in &others {
         let account = quote::account(user, "%");
         let statement = if is_obsolete(user) {
@@ -193,7 +176,6 @@ const MAX_POLLS: u32 = 100;
 const LOGIN_GRACE_POLLS: u32 = 25;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Connections that have not authenticated yet.
 const UNAUTHENTICATED_QUERY: &str = "SELECT processlist_id AS id FROM performance_schema.threads \
      WHERE name='thread/sql/one_connection' AND processlist_id IS NOT NULL \
      AND processlist_user IS NULL";
@@ -206,7 +188,7 @@ async fn require_all_threads_visible(session: &mut Session) -> Result<(), SqlErr
          FROM performance_schema.global_status \
          WHERE variable_name = 'Performance_schema_thread_instances_lost'";
     let rows = session.query(VISIBILITY_QUERY).await?;
-    let number = |column| rows.first().and_then(|row| column_text(row, column));
+    let number = |column| first_text(&rows, column);
     match (number("own").as_deref(), number("lost").as_deref()) {
         (Some("1"), Some("0")) => Ok(()),
         (own, lost) => Err(SqlError::UnexpectedResult {
@@ -261,17 +243,13 @@ async fn connection_ids(
     statement: &str,
 ) -> Result<BTreeSet<String>, SqlError> {
     let rows = session.query(statement).await?;
-    Ok(rows
-        .iter()
-        .filter_map(|row| column_text(row, "id"))
-        .collect())
+    Ok(column_texts(&rows, "id"))
 }
 
 pub(crate) async fn kill_connection(session: &mut Session, id: &str) -> Result<(), SqlError> {
     ignore_unknown_thread(session.execute(&format!("KILL {id}")).await)
 }
 
-/// Treats an unknown thread ID as a successful KILL.
 pub(crate) fn ignore_unknown_thread(killed: Result<(), SqlError>) -> Result<(), SqlError> {
     const NO_SUCH_THREAD: u16 = 1094;
     match killed {
@@ -283,12 +261,8 @@ pub(crate) fn ignore_unknown_thread(killed: Result<(), SqlError>) -> Result<(), 
 /// Kills all sessions except those of the system, the agent and peers.
 pub(crate) async fn kill_clients(session: &mut Session) -> Result<(), SqlError> {
     require_all_threads_visible(session).await?;
-    let clients = session
-        .query(&format!(
-            "SELECT processlist_id AS id {}",
-            from_client_sessions()
-        ))
-        .await?;
+    let query = format!("SELECT processlist_id AS id {}", from_client_sessions());
+    let clients = session.query(&query).await?;
     for id in clients.iter().filter_map(|row| column_text(row, "id")) {
         kill_connection(session, &id).await?;
     }
@@ -315,7 +289,6 @@ pub(crate) const CAN_RETAIN_PASSWORD: &str = "authentication_string<>'' \
      AND plugin IN (SELECT plugin_name COLLATE utf8mb3_bin FROM information_schema.plugins \
      WHERE plugin_status='ACTIVE')";
 
-/// The account that this server replicates with.
 pub(crate) fn own_replication_user(options: &Options) -> String {
     replication_user_name(&wire::peer_name(&options.instance, options.generation))
 }

@@ -13,7 +13,9 @@ use wire::{
 use super::accounts::from_client_sessions;
 use super::connection_reserve::Limits;
 use super::lag;
-use super::session::{NO_TIMEOUT, STATEMENT_TIMEOUT, Session, SqlError, column_text};
+use super::session::{
+    NO_TIMEOUT, STATEMENT_TIMEOUT, Session, SqlError, column_text, first_text, variables_of,
+};
 use crate::util::lock;
 use crate::volume::live_binlog::LiveBinlog;
 
@@ -38,7 +40,6 @@ const HEARTBEATS_QUERY: &str = "SELECT count_received_heartbeats AS heartbeats \
 const BINLOG_RETRIES: u32 = 5;
 const BINLOG_RETRY_INTERVAL: Duration = Duration::from_millis(5);
 
-/// The result of one poll.
 #[derive(Debug)]
 pub(crate) struct ServerObservation {
     pub(crate) number: u64,
@@ -71,13 +72,11 @@ pub(crate) struct SessionCounters {
 /// Counters that show whether the replication source is alive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SourceHeartbeat {
-    /// The receiver is connected.
     pub(crate) connected: bool,
     /// The heartbeat count and the received position.
     pub(crate) progress: (Option<String>, BinlogPosition),
 }
 
-/// Agent state captured at the start of a poll.
 #[derive(Debug, Clone)]
 pub(crate) struct PollStart {
     /// Sequence number within one mysqld process.
@@ -86,16 +85,13 @@ pub(crate) struct PollStart {
     pub(crate) as_of: RecordRevision,
     /// Peers with unlocked replication accounts, or `None` during a change.
     pub(crate) unlocked_peers: Option<Vec<String>>,
-    /// The cluster is a standby.
     pub(crate) is_standby: bool,
 }
 
-/// How long to wait for each query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum QueryTimeout {
     /// For the polling connection, which must not be dropped.
     Unlimited,
-    /// The default statement timeout.
     Standard,
 }
 
@@ -142,7 +138,7 @@ pub(crate) async fn received_gtids(
     ] {
         let rows = query_rows(session, statement, query_timeout).await?;
         if let Some(row) = rows.iter().find(|row| !is_source_channel(row)) {
-            received = received.union(&ResultRow { statement, row }.gtids(column)?);
+            received = received.union(&ResultRow { statement, row }.parse_column(column)?);
         }
     }
     Ok(received)
@@ -169,7 +165,6 @@ async fn binlog_end(
     }
 }
 
-/// Polls the server once.
 pub(crate) async fn observe(
     session: &mut Session,
     query_timeout: QueryTimeout,
@@ -182,7 +177,7 @@ pub(crate) async fn observe(
         .query_batch(&batch, query_timeout.duration())
         .await?;
     let variables = ResultRow::first(VARIABLES_QUERY, &variables)?;
-    let status = parse_status(&status);
+    let status = variables_of(&status);
     // Read after `gtid_executed`, so that a waiting commit is in at least one of the sets.
     let (binlog_end, last_binlog_gtids) = binlog_end(datadir, binlog).await?;
     let mut heartbeat = None;
@@ -204,7 +199,7 @@ pub(crate) async fn observe(
         replication = Some(replica_status);
     }
     let uuid = variables.parse_column("server_uuid")?;
-    let executed = variables.gtids("gtid_executed")?;
+    let executed: GtidSet = variables.parse_column("gtid_executed")?;
     let server = ServerState {
         as_of: poll_start.as_of,
         uuid,
@@ -215,7 +210,13 @@ pub(crate) async fn observe(
         offline: variables.bool_column("offline_mode")?,
         binlog_end,
         last_binlog_gtids,
-        semi_sync: parse_semi_sync_source(&variables, &status)?,
+        semi_sync: SemiSyncSource {
+            enabled: variables.bool_column("source_enabled")?,
+            k: variables.parse_column("k")?,
+            waiting: status_number(&status, "Rpl_semi_sync_source_wait_sessions"),
+            no_tx: status_number(&status, "Rpl_semi_sync_source_no_tx"),
+            stalled: false,
+        },
         relay_log: RelayLogDurability::default(),
         replication,
         drift: Vec::new(),
@@ -228,7 +229,11 @@ pub(crate) async fn observe(
     };
     Ok(ServerObservation {
         number: poll_start.number,
-        sessions: parse_session_counters(&status),
+        sessions: SessionCounters {
+            attempts: status_number(&status, "Connections"),
+            connected: status_number(&status, "Threads_connected"),
+            ackers: status_number(&status, "Rpl_semi_sync_source_clients"),
+        },
         connection_limits: Limits {
             total: variables.parse_column("max_connections")?,
             per_account: variables.parse_column("max_user_connections")?,
@@ -248,52 +253,18 @@ pub(crate) async fn observe(
 pub(crate) async fn count_clients(session: &mut Session) -> Result<u32, SqlError> {
     let query = format!("SELECT COUNT(*) AS clients {}", from_client_sessions());
     let rows = session.query_without_timeout(&query).await?;
-    Ok(rows
-        .first()
-        .and_then(|row| column_text(row, "clients"))
+    Ok(first_text(&rows, "clients")
         .and_then(|count| count.parse().ok())
         .unwrap_or_default())
 }
 
 type StatusVariables = BTreeMap<String, String>;
 
-fn parse_status(rows: &[Row]) -> StatusVariables {
-    rows.iter()
-        .filter_map(|row| {
-            Some((
-                column_text(row, "Variable_name")?,
-                column_text(row, "Value")?,
-            ))
-        })
-        .collect()
-}
-
 fn status_number<T: std::str::FromStr + Default>(status: &StatusVariables, name: &str) -> T {
     status
         .get(name)
         .and_then(|value| value.parse().ok())
         .unwrap_or_default()
-}
-
-fn parse_session_counters(status: &StatusVariables) -> SessionCounters {
-    SessionCounters {
-        attempts: status_number(status, "Connections"),
-        connected: status_number(status, "Threads_connected"),
-        ackers: status_number(status, "Rpl_semi_sync_source_clients"),
-    }
-}
-
-fn parse_semi_sync_source(
-    variables: &ResultRow<'_>,
-    status: &StatusVariables,
-) -> Result<SemiSyncSource, SqlError> {
-    Ok(SemiSyncSource {
-        enabled: variables.bool_column("source_enabled")?,
-        k: variables.parse_column("k")?,
-        waiting: status_number(status, "Rpl_semi_sync_source_wait_sessions"),
-        no_tx: status_number(status, "Rpl_semi_sync_source_no_tx"),
-        stalled: false,
-    })
 }
 
 fn parse_replica_status(
@@ -321,7 +292,7 @@ fn parse_replica_status(
         host: row.optional_column("Source_Host").unwrap_or_default(),
         receiver,
         applier: row.required_column("Replica_SQL_Running")? == "Yes",
-        retrieved: row.gtids("Retrieved_Gtid_Set")?,
+        retrieved: row.parse_column("Retrieved_Gtid_Set")?,
         position: BinlogPosition {
             file: row
                 .optional_column("Source_Log_File")
@@ -375,7 +346,6 @@ pub(crate) fn strip_attempt_count(error: String) -> String {
     parts.unwrap_or(error)
 }
 
-/// A result row, with its statement for error messages.
 struct ResultRow<'a> {
     statement: &'static str,
     row: &'a Row,
@@ -383,13 +353,9 @@ struct ResultRow<'a> {
 
 impl<'a> ResultRow<'a> {
     fn first(statement: &'static str, rows: &'a [Row]) -> Result<Self, SqlError> {
-        match rows.first() {
-            Some(row) => Ok(Self { statement, row }),
-            None => Err(SqlError::UnexpectedResult {
-                statement: statement.to_owned(),
-                detail: "no rows returned".to_owned(),
-            }),
-        }
+        let empty = || SqlError::unexpected(statement, "no rows returned");
+        let row = rows.first().ok_or_else(empty)?;
+        Ok(Self { statement, row })
     }
 
     fn optional_column(&self, column: &str) -> Option<String> {
@@ -402,10 +368,7 @@ impl<'a> ResultRow<'a> {
     }
 
     fn column_error(&self, column: &str, detail: &str) -> SqlError {
-        SqlError::UnexpectedResult {
-            statement: self.statement.to_owned(),
-            detail: format!("{column}: {detail}"),
-        }
+        SqlError::unexpected(self.statement, format!("{column}: {detail}"))
     }
 
     fn parse_column<T: std::str::FromStr>(&self, column: &str) -> Result<T, SqlError> {
@@ -413,16 +376,11 @@ impl<'a> ResultRow<'a> {
         value.parse().map_err(|_| self.column_error(column, &value))
     }
 
-    fn gtids(&self, column: &str) -> Result<GtidSet, SqlError> {
-        self.parse_column(column)
-    }
-
     fn bool_column(&self, column: &str) -> Result<bool, SqlError> {
         Ok(matches!(self.required_column(column)?.as_str(), "1" | "ON"))
     }
 }
 
-/// Whether a row of `SHOW REPLICA STATUS` describes the source's channel.
 pub(crate) fn is_source_channel(row: &Row) -> bool {
     column_text(row, "Channel_Name").as_deref() == Some(SOURCE_CHANNEL)
 }

@@ -10,14 +10,12 @@ use tokio::time::timeout;
 use crate::volume::live_binlog::LiveBinlogError;
 pub(crate) use server::session::SESSION_SETTINGS;
 
-/// Default statement timeout.
 pub(crate) const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A slower login indicates that mysqld is running but blocked (fact 7).
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Effectively unlimited.
 pub(super) const NO_TIMEOUT: Duration = Duration::from_hours(8760);
 
-/// A login or query failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SqlError {
     #[error("login to mysqld timed out after {} ms", LOGIN_TIMEOUT.as_millis())]
@@ -38,24 +36,26 @@ pub(crate) enum SqlError {
 }
 
 impl SqlError {
+    pub(crate) fn unexpected(statement: &str, detail: impl std::fmt::Display) -> Self {
+        Self::UnexpectedResult {
+            statement: statement.to_owned(),
+            detail: detail.to_string(),
+        }
+    }
+
     /// The server's error number.
     pub(crate) fn code(&self) -> Option<u16> {
-        match self {
-            Self::Statement {
-                source: mysql_async::Error::Server(error),
-                ..
-            } => Some(error.code),
-            Self::Statement { .. }
-            | Self::LoginTimeout
-            | Self::Login(_)
-            | Self::Timeout { .. }
-            | Self::UnexpectedResult { .. }
-            | Self::Binlog(_) => None,
-        }
+        let Self::Statement {
+            source: mysql_async::Error::Server(error),
+            ..
+        } = self
+        else {
+            return None;
+        };
+        Some(error.code)
     }
 }
 
-/// The socket and credentials for a session.
 #[derive(Debug, Clone)]
 pub(crate) struct Login {
     pub(crate) socket: PathBuf,
@@ -89,7 +89,6 @@ impl Session {
         Self { login, conn: None }
     }
 
-    /// Connects immediately.
     pub(crate) async fn open(login: Login) -> Result<Self, SqlError> {
         Self::open_with_timeout(login, LOGIN_TIMEOUT).await
     }
@@ -122,7 +121,6 @@ impl Session {
         Ok(conn)
     }
 
-    /// Runs a query with the given timeout.
     pub(crate) async fn query_with_timeout(
         &mut self,
         statement: &str,
@@ -171,7 +169,6 @@ impl Session {
         self.query_with_timeout(statement, NO_TIMEOUT).await
     }
 
-    /// Runs a query with the default timeout.
     pub(crate) async fn query(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {
         self.query_with_timeout(statement, STATEMENT_TIMEOUT).await
     }
@@ -183,22 +180,15 @@ impl Session {
         column: &str,
     ) -> Result<Option<GtidSet>, SqlError> {
         let rows = self.query(statement).await?;
-        let value = rows.first().and_then(|row| column_text(row, column));
+        let value = first_text(&rows, column);
         let set = value.map(|value| value.parse()).transpose();
-        set.map_err(|error: gtid::ParseError| SqlError::UnexpectedResult {
-            statement: statement.to_owned(),
-            detail: error.to_string(),
-        })
+        set.map_err(|error: gtid::ParseError| SqlError::unexpected(statement, error))
     }
 
-    /// Executes a statement with the default timeout.
     pub(crate) async fn execute(&mut self, statement: &str) -> Result<(), SqlError> {
-        self.query_with_timeout(statement, STATEMENT_TIMEOUT)
-            .await
-            .map(drop)
+        self.query(statement).await.map(drop)
     }
 
-    /// Executes a statement with the given timeout.
     pub(crate) async fn execute_with_timeout(
         &mut self,
         statement: &str,
@@ -221,7 +211,6 @@ async fn read_results<const N: usize>(
     Ok(sets)
 }
 
-/// Removes the password from a statement for use in error messages.
 fn redact_password(statement: &str) -> String {
     // Unicode case mapping would change byte offsets.
     let upper = statement.to_ascii_uppercase();
@@ -237,6 +226,23 @@ pub(crate) fn column_text(row: &Row, column: &str) -> Option<String> {
     row.get_opt::<Option<String>, _>(column)
         .and_then(Result::ok)
         .flatten()
+}
+
+pub(crate) fn first_text(rows: &[Row], column: &str) -> Option<String> {
+    column_text(rows.first()?, column)
+}
+
+/// A column of every row in which it is not NULL.
+pub(crate) fn column_texts<T: FromIterator<String>>(rows: &[Row], column: &str) -> T {
+    rows.iter()
+        .filter_map(|row| column_text(row, column))
+        .collect()
+}
+
+/// The result of `SHOW VARIABLES` or `SHOW STATUS`.
+pub(crate) fn variables_of<T: FromIterator<(String, String)>>(rows: &[Row]) -> T {
+    let pair = |row| column_text(row, "Variable_name").zip(column_text(row, "Value"));
+    rows.iter().filter_map(pair).collect()
 }
 
 #[cfg(test)]

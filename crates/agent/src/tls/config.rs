@@ -20,7 +20,6 @@ use wire::layout;
 use crate::options::Options;
 use crate::util::lock;
 
-/// The certificates cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TlsError {
     #[error("failed to read {path}: {source}")]
@@ -36,7 +35,6 @@ pub(crate) enum TlsError {
     Rustls(#[from] rustls::Error),
 }
 
-/// Server TLS configuration that is reloaded when a file changes.
 pub(crate) struct ReloadingTlsConfig {
     options: Options,
     current: Mutex<(Vec<Option<SystemTime>>, Arc<ServerConfig>)>,
@@ -70,7 +68,6 @@ impl ReloadingTlsConfig {
     }
 }
 
-/// Returns the modification times of the TLS files.
 pub(crate) fn modification_times(options: &Options) -> Vec<Option<SystemTime>> {
     [
         layout::TLS_CA,
@@ -89,7 +86,6 @@ pub(crate) fn modification_times(options: &Options) -> Vec<Option<SystemTime>> {
     .collect()
 }
 
-/// The parsed contents of the mounted TLS files.
 struct TlsFiles {
     provider: Arc<CryptoProvider>,
     roots: RootCertStore,
@@ -126,35 +122,24 @@ impl TlsFiles {
 }
 
 fn server_config(options: &Options) -> Result<ServerConfig, TlsError> {
-    let TlsFiles {
-        provider,
-        roots,
-        chain,
-        key,
-    } = TlsFiles::read(options)?;
-    let verifier =
-        WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
-            .build()?;
-    let mut config = ServerConfig::builder_with_provider(provider)
+    let files = TlsFiles::read(options)?;
+    let roots = Arc::new(files.roots);
+    let provider = Arc::clone(&files.provider);
+    let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider).build()?;
+    let mut config = ServerConfig::builder_with_provider(files.provider)
         .with_safe_default_protocol_versions()?
         .with_client_cert_verifier(verifier)
-        .with_single_cert(chain, key)?;
+        .with_single_cert(files.chain, files.key)?;
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(config)
 }
 
-/// Builds the configuration for requests to peer agents.
 pub(crate) fn client_config(options: &Options) -> Result<ClientConfig, TlsError> {
-    let TlsFiles {
-        provider,
-        roots,
-        chain,
-        key,
-    } = TlsFiles::read(options)?;
-    let mut config = ClientConfig::builder_with_provider(provider)
+    let files = TlsFiles::read(options)?;
+    let mut config = ClientConfig::builder_with_provider(files.provider)
         .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots)
-        .with_client_auth_cert(chain, key)?;
+        .with_root_certificates(files.roots)
+        .with_client_auth_cert(files.chain, files.key)?;
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(config)
 }

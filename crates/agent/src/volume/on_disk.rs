@@ -14,7 +14,6 @@ use super::binlog::{BinlogError, BinlogScan};
 use super::live_binlog::LiveBinlog;
 use super::record::{AgentRecordError, read_rollback_marker};
 
-/// The data directory could not be scanned.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum VolumeScanError {
     #[error("failed to read {path}: {source}")]
@@ -30,7 +29,6 @@ pub(crate) enum VolumeScanError {
     RollbackMarker(#[from] AgentRecordError),
 }
 
-/// The result of a volume scan.
 #[derive(Debug)]
 pub(crate) struct VolumeScan {
     pub(crate) volume: VolumeState,
@@ -72,10 +70,7 @@ fn scan_datadir(
     agent_dir: &Path,
     known: &LiveBinlog,
 ) -> Result<Option<(DataDirState, Option<VolumeScanError>)>, VolumeScanError> {
-    let failed = |source| VolumeScanError::Read {
-        path: datadir.to_owned(),
-        source,
-    };
+    let failed = read_error(datadir);
     match fs::read_dir(datadir) {
         Ok(mut entries) => match entries.next() {
             None => return Ok(None),
@@ -110,28 +105,23 @@ fn scan_datadir(
     Ok(Some((on_disk, damage)))
 }
 
-fn open(path: &Path) -> Result<File, VolumeScanError> {
-    File::open(path).map_err(|source| VolumeScanError::Read {
+fn read_error(path: &Path) -> impl Fn(io::Error) -> VolumeScanError + Copy {
+    move |source| VolumeScanError::Read {
         path: path.to_owned(),
         source,
-    })
+    }
 }
 
 fn scan_binlog(
     path: &Path,
     mut scan: BinlogScan,
 ) -> Result<(BinlogScan, BinlogFileSummary), VolumeScanError> {
-    let (scan, unparsable) = match scan.resume(open(path)?) {
+    let (scan, unparsable) = match scan.resume(File::open(path).map_err(read_error(path))?) {
         Ok(()) => (scan, false),
         Err(BinlogError::Encrypted | BinlogError::NotABinlog | BinlogError::Damaged { .. }) => {
             (BinlogScan::default(), true)
         }
-        Err(BinlogError::Io(source)) => {
-            return Err(VolumeScanError::Read {
-                path: path.to_owned(),
-                source,
-            });
-        }
+        Err(BinlogError::Io(source)) => return Err(read_error(path)(source)),
     };
     let summary = BinlogFileSummary {
         file: path
@@ -152,7 +142,7 @@ fn scan_relay_logs(datadir: &Path) -> Result<(GtidSet, Option<VolumeScanError>),
     let mut gtids = GtidSet::default();
     for path in read_log_index(datadir, layout::RELAY_LOG_BASENAME)? {
         let mut scan = BinlogScan::default();
-        let result = scan.resume(open(&path)?);
+        let result = scan.resume(File::open(&path).map_err(read_error(&path))?);
         gtids = gtids.union(&scan.gtids);
         match result {
             Ok(()) => {}
@@ -199,12 +189,8 @@ pub(crate) fn read_log_index(
     }
 }
 
-/// Finds any file named `<basename>.<digits>`.
 fn find_numbered_log(datadir: &Path, basename: &str) -> Result<Option<PathBuf>, VolumeScanError> {
-    let failed = |source| VolumeScanError::Read {
-        path: datadir.to_owned(),
-        source,
-    };
+    let failed = read_error(datadir);
     for entry in fs::read_dir(datadir).map_err(failed)? {
         let entry = entry.map_err(failed)?;
         let name = entry.file_name();
@@ -236,7 +222,6 @@ pub(crate) fn read_server_uuid(datadir: &Path) -> Result<Option<Uuid>, VolumeSca
     uuid.map(Some).ok_or(VolumeScanError::NoUuid { path })
 }
 
-/// Writes a new server UUID to auto.cnf.
 pub(crate) fn write_new_server_uuid(datadir: &Path) -> io::Result<()> {
     let uuid = uuid::Uuid::new_v4();
     super::durable::write(

@@ -66,11 +66,9 @@ pub(crate) struct PersistedTopology {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AutonomousResume {
     pub(crate) stamp: RecordRevision,
-    /// Unix timestamp.
     pub(crate) at_seconds: u64,
 }
 
-/// Could not read or write the agent's own files.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AgentRecordError {
     #[error("failed to read {path}: {source}")]
@@ -108,18 +106,12 @@ fn encode<T: Serialize>(path: &Path, value: &T) -> Result<Vec<u8>, AgentRecordEr
     })
 }
 
-fn write<T: Serialize>(path: PathBuf, value: &T) -> Result<(), AgentRecordError> {
-    let content = encode(&path, value)?;
-    durable::write(&path, &content).map_err(|source| AgentRecordError::Write { path, source })
-}
-
 impl AgentRecord {
     /// Reads the record, or returns the default on a new volume.
     pub(crate) fn read(agent_dir: &Path) -> Result<Self, AgentRecordError> {
         Ok(read(agent_dir.join("record.json"))?.unwrap_or_default())
     }
 
-    /// Returns the stored topology in wire format.
     pub(crate) fn last_topology(&self) -> Option<Box<wire::PersistedTopology>> {
         let PersistedTopology {
             cluster_uid,
@@ -153,7 +145,9 @@ pub(crate) fn write_rollback_marker(
     agent_dir: &Path,
     undo: &RollbackMarker,
 ) -> Result<(), AgentRecordError> {
-    write(agent_dir.join("undo.json"), undo)
+    let path = agent_dir.join("undo.json");
+    let content = encode(&path, undo)?;
+    durable::write(&path, &content).map_err(|source| AgentRecordError::Write { path, source })
 }
 
 pub(crate) fn remove_rollback_marker(agent_dir: &Path) -> Result<(), AgentRecordError> {

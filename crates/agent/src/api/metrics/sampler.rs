@@ -15,11 +15,10 @@ use tokio::{
 };
 
 use super::exporter::{MysqlStats, NameValuePairs};
-use crate::sql::session::{Login, Session, SqlError, column_text};
+use crate::sql::session::{Login, Session, SqlError, column_text, variables_of};
 use crate::state::running::RunningMysqld;
 
 const CACHE_TTL: Duration = Duration::from_secs(5);
-/// How long a scrape waits for a sample.
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Caches samples. One sampler is used across mysqld restarts.
@@ -30,7 +29,6 @@ pub(crate) struct StatsSampler {
     last: watch::Sender<Option<StatsSample>>,
 }
 
-/// The connection reused between samples.
 #[derive(Debug)]
 struct CachedConnection {
     server: Weak<RunningMysqld>,
@@ -129,17 +127,6 @@ async fn query_stats(
         replica: channels.iter().find(is_default_channel).map(columns_of),
     };
     Ok((session, stats))
-}
-
-fn variables_of(rows: &[Row]) -> NameValuePairs {
-    rows.iter()
-        .filter_map(|row| {
-            Some((
-                column_text(row, "Variable_name")?,
-                column_text(row, "Value")?,
-            ))
-        })
-        .collect()
 }
 
 fn columns_of(row: &Row) -> NameValuePairs {

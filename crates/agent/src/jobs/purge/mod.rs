@@ -18,7 +18,7 @@ use gtid::GtidSet;
 use tokio::time::sleep;
 use wire::{MysqldState, PeerStatus, ServerState, Topology, TopologyMember, layout};
 
-use crate::error::CommandError;
+use crate::error::{CommandError, failed_to};
 use crate::jobs::peer_client::request_peer_status;
 use crate::options::Options;
 use crate::sql::accounts::replication_user_name;
@@ -33,7 +33,6 @@ use crate::volume::on_disk::read_log_index;
 use plan::{AppliedGtids, Hold, Pressure, excess_files, plan_purge};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// How often the free space is read between checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The interval while the server is idle and no binlog is due to be purged.
 const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -65,7 +64,6 @@ const RELAY_LOG_FULL: Warning = Warning {
     duration: Duration::from_mins(1),
 };
 
-/// Runs for the life of the agent.
 pub(crate) async fn monitor_log_space(agent: Arc<Agent>) {
     let mut purger = BinlogPurger {
         agent,
@@ -135,10 +133,7 @@ impl BinlogPurger {
         let reading = tokio::task::spawn_blocking(move || read_excess(&agent.options)).await;
         let excess = reading
             .unwrap_or_else(|error| Err(error.into()))
-            .map_err(|source| CommandError::Io {
-                operation: "read the binlogs",
-                source,
-            })?;
+            .map_err(failed_to("read the binlogs"))?;
         self.has_excess = !excess.gtids.is_empty();
         if !self.has_excess {
             return Ok(());
@@ -218,12 +213,7 @@ impl BinlogPurger {
         session: &mut Session,
         current: &[&str],
     ) -> Result<(), SqlError> {
-        let peers = self
-            .agent
-            .record_store
-            .get()
-            .map(|record| record.peers)
-            .unwrap_or_default();
+        let peers = self.agent.record_store.get().unwrap_or_default().peers;
         let spared: Vec<String> = peers
             .iter()
             .filter(|peer| current.contains(&wire::instance_of_peer(peer)))

@@ -11,9 +11,8 @@ use crate::operations::CommandSession;
 use crate::operations::replication::{stop_applier, stop_receiver};
 use crate::sql::observe::{is_source_channel, strip_attempt_count};
 use crate::sql::quote;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError, column_text, first_text};
 
-/// The channel's row of `SHOW REPLICA STATUS`.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ChannelStatus {
     pub(super) source: Option<Uuid>,
@@ -68,7 +67,6 @@ impl ChannelStatus {
     }
 }
 
-/// The last transaction that the receiver wrote to the relay log.
 pub(super) async fn last_queued(session: &mut Session) -> Result<Option<Witness>, SqlError> {
     let query = format!(
         "SELECT last_queued_transaction AS gtid, CAST(1000000 * UNIX_TIMESTAMP(\
@@ -93,7 +91,7 @@ async fn worker_error(session: &mut Session) -> Result<Option<String>, SqlError>
          ORDER BY last_error_timestamp LIMIT 1"
     );
     let rows = session.query(&query).await?;
-    Ok(rows.first().and_then(|row| column_text(row, "error")))
+    Ok(first_text(&rows, "error"))
 }
 
 /// Configures the channel. The standby must never acknowledge the source's commits. The receiver
@@ -140,13 +138,8 @@ pub(super) async fn drain(context: &mut CommandSession<'_>) -> Result<(), Comman
     let status = ChannelStatus::query(&mut context.session)
         .await?
         .unwrap_or_default();
-    if status.is_applying
-        && !context
-            .observe()
-            .await?
-            .executed
-            .contains(&status.retrieved)
-    {
+    let retrieved = &status.retrieved;
+    if status.is_applying && !context.observe().await?.executed.contains(retrieved) {
         return Err(CommandError::wrong_state(
             "transactions received from the source are still being applied",
         ));

@@ -19,7 +19,7 @@ use super::{comparison, history, source_state};
 use crate::error::CommandError;
 use crate::operations::CommandSession;
 use crate::operations::replication::stop_receiver;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError, first_text};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
@@ -95,7 +95,6 @@ impl SourceConnection {
     }
 }
 
-/// What the standby primary reported.
 struct LocalState {
     target: Target,
     executed: GtidSet,
@@ -165,11 +164,7 @@ impl SourceMonitor<'_> {
 
     async fn read_local_state(&mut self) -> Result<LocalState, SqlError> {
         let rows = self.local.query(LOCAL_QUERY).await?;
-        let text = |name| {
-            rows.first()
-                .and_then(|row| column_text(row, name))
-                .unwrap_or_default()
-        };
+        let text = |name| first_text(&rows, name).unwrap_or_default();
         Ok(LocalState {
             target: Target {
                 version: text("version"),
@@ -396,11 +391,8 @@ impl SourceMonitor<'_> {
 
     /// A verification takes time, during which the last state must not permit a promotion.
     fn withdraw_caught_up(&self) {
-        let state = lock(&self.running.state)
-            .source
-            .as_ref()
-            .map(|it| it.state.clone());
-        if state == Some(wire::source::SourceState::CaughtUp) {
+        let link = lock(&self.running.state).source.clone();
+        if link.is_some_and(|it| it.state == wire::source::SourceState::CaughtUp) {
             self.publish(SourceState::Connecting, None, None);
         }
     }

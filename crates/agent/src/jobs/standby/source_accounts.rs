@@ -28,7 +28,6 @@ struct Account {
 #[derive(PartialEq, Eq)]
 pub(super) struct SourceAccounts {
     accounts: Vec<Account>,
-    /// Descriptions of what the target rejected.
     skipped: Vec<String>,
 }
 
@@ -196,8 +195,8 @@ async fn execute(target: &mut Session, statement: &str) -> Result<Result<(), u16
     match result.as_ref().map_err(SqlError::code) {
         Ok(_) => Ok(Ok(())),
         Err(Some(code)) => Ok(Err(code)),
-        Err(None) => Err(CommandError::Failed(
-            "lost the connection to the temporary server while copying accounts".to_owned(),
+        Err(None) => Err(CommandError::failed(
+            "lost the connection to the temporary server while copying accounts",
         )),
     }
 }
