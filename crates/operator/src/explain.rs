@@ -20,7 +20,6 @@ use crate::context::Context;
 use crate::context::explanations::OutputFormat;
 use crate::k8s::cache::ClusterKey;
 
-/// The default address for both server and client.
 pub const DEFAULT_ADDRESS: &str = logs::DEFAULT_LOCAL_ADDRESS;
 
 /// Binds `address` and returns the future that serves the explain and log level endpoints.

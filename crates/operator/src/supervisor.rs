@@ -3,7 +3,7 @@
 //! task that panics is logged and restarted with backoff, without affecting other tasks.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use katazuke_core::Situation;
@@ -21,6 +21,7 @@ use crate::cluster::resources;
 use crate::cluster::unreadable::report_unreadable_objects;
 use crate::context::{Context, SharedClusterState};
 use crate::k8s::cache::ClusterKey;
+use crate::k8s::lock;
 use crate::restart::restart_on_panic;
 use crate::sql_objects::SqlObjectController;
 
@@ -33,10 +34,8 @@ const STARTUP_INTERVAL: Duration = Duration::from_millis(5);
 pub(crate) struct ReconcileTrigger(Arc<Mutex<Option<mpsc::UnboundedSender<ClusterKey>>>>);
 
 impl ReconcileTrigger {
-    /// Requests a reconciliation of the cluster.
     pub(crate) fn notify(&self, key: ClusterKey) {
-        let sender = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(sender) = &*sender {
+        if let Some(sender) = &*lock(&self.0) {
             // A closed channel means that the term is ending.
             let _ = sender.send(key);
         }
@@ -44,12 +43,12 @@ impl ReconcileTrigger {
 
     fn subscribe(&self) -> mpsc::UnboundedReceiver<ClusterKey> {
         let (sender, receiver) = mpsc::unbounded_channel();
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(sender);
+        *lock(&self.0) = Some(sender);
         receiver
     }
 
     fn unsubscribe(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *lock(&self.0) = None;
     }
 }
 
@@ -119,7 +118,6 @@ fn startup_order(context: &Context) -> Vec<ClusterKey> {
     keys
 }
 
-/// The tasks of all clusters.
 struct ClusterSupervisor {
     context: Arc<Context>,
     tasks: BTreeMap<ClusterKey, ClusterTasks>,
@@ -132,15 +130,10 @@ impl ClusterSupervisor {
     fn spawn_global_tasks(&mut self, namespace: &str) -> JoinSet<()> {
         let context = &self.context;
         for (key, uid) in clusters_needing_cleanup(&context.caches) {
-            let shared = SharedClusterState::new(context.metrics.agents_connected.clone());
-            let task = spawn_task(
-                "clustering",
-                ha::run,
-                context,
-                &key,
-                &uid,
-                &Arc::new(shared),
-            );
+            let shared = Arc::new(SharedClusterState::new(
+                context.metrics.agents_connected.clone(),
+            ));
+            let task = spawn_task("clustering", ha::run, context, &key, &uid, &shared);
             self.cleanup_tasks.push(task);
         }
         let mut tasks = JoinSet::new();
@@ -156,7 +149,7 @@ impl ClusterSupervisor {
     /// Starts or wakes a cluster's tasks, or begins cleanup if it was deleted.
     fn sync_tasks(&mut self, key: ClusterKey) {
         self.cleanup_tasks.retain(|task| !task.is_finished());
-        let cached = self.context.caches.clusters.get(&key, &key.name);
+        let cached = self.context.caches.cluster(&key);
         let is_managed = cached
             .as_ref()
             .is_some_and(|it| self.context.shard.contains(it));

@@ -2,21 +2,19 @@
 
 use std::sync::Arc;
 
-use api::MySQLCluster;
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::{Container, Node, Pod, PodSpec, PodTemplateSpec};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::runtime::watcher;
-use kube::{Api, Client, Resource, ResourceExt};
-use serde::de::DeserializeOwned;
+use kube::{Api, Client, ResourceExt};
 use tokio::task::JoinSet;
 
 use crate::cluster::label_repair::LabelRepairer;
-use crate::context::{Caches, Context};
+use crate::context::Context;
 use crate::k8s::cache::{
     Cache, ClusterKey, LiveLookup, LookupFn, run_reflector, trust_delete_events,
 };
-use crate::k8s::labels;
+use crate::k8s::{Namespaced, labels};
 use crate::supervisor::ReconcileTrigger;
 
 /// `client` is outside the API budget, because a waiting lookup would block its watch.
@@ -43,13 +41,8 @@ pub(crate) fn start_watches(
         trigger,
         tasks,
     };
-    let all = watcher::Config::default();
-    watches.add(
-        &caches.clusters,
-        all,
-        |_: &mut MySQLCluster| {},
-        trust_delete_events(),
-    );
+    let all = watcher::Config::default;
+    watches.add(&caches.clusters, all(), |_| {}, trust_delete_events());
     watches.add_managed(&caches.pods, |pod: &mut Pod| {
         // The hash in the environment variable is authoritative, but is stripped below. Copy it
         // over the annotation.
@@ -67,12 +60,26 @@ pub(crate) fn start_watches(
     // EndpointSlices inherit their Service's labels, and their controller restores them.
     watches.add(
         &caches.endpoint_slices,
-        watcher::Config::default().labels(labels::MANAGED_SELECTOR),
+        all().labels(labels::MANAGED_SELECTOR),
         |_: &mut EndpointSlice| {},
         trust_delete_events(),
     );
-    start_backup_watches(&mut watches, caches);
-    start_sql_object_watches(&mut watches, caches);
+    // The remaining watches keep retrying if their CRD or permission is missing.
+    watches.add(&caches.backups, all(), |_| {}, trust_delete_events());
+    watches.add_managed(&caches.jobs, |job| {
+        if let Some(spec) = &mut job.spec {
+            spec.template = PodTemplateSpec::default();
+        }
+    });
+    watches.add_managed(&caches.deployments, |_| {});
+    watches.add(
+        &caches.backup_pods,
+        all().labels(manifests::backup::POD_LABEL),
+        |pod| pod.spec = pod.spec.take().map(strip_pod_spec),
+        trust_delete_events(),
+    );
+    watches.add(&caches.databases, all(), |_| {}, trust_delete_events());
+    watches.add(&caches.users, all(), |_| {}, trust_delete_events());
     tasks.spawn(watch_nodes(
         context.clone(),
         client.clone(),
@@ -109,31 +116,6 @@ async fn watch_nodes(context: Arc<Context>, client: Client, trigger: ReconcileTr
     run_reflector(api, config, cache, strip, trust_delete_events(), on_change).await;
 }
 
-/// These watches keep retrying if their CRD or permission is missing.
-fn start_backup_watches(watches: &mut WatchSpawner<'_>, caches: &Caches) {
-    let all = watcher::Config::default;
-    watches.add(&caches.backups, all(), |_| {}, trust_delete_events());
-    watches.add_managed(&caches.jobs, |job| {
-        if let Some(spec) = &mut job.spec {
-            spec.template = PodTemplateSpec::default();
-        }
-    });
-    watches.add_managed(&caches.deployments, |_| {});
-    watches.add(
-        &caches.backup_pods,
-        all().labels(manifests::backup::POD_LABEL),
-        |pod| pod.spec = pod.spec.take().map(strip_pod_spec),
-        trust_delete_events(),
-    );
-}
-
-/// These watches keep retrying if their CRD or permission is missing.
-fn start_sql_object_watches(watches: &mut WatchSpawner<'_>, caches: &Caches) {
-    let all = watcher::Config::default;
-    watches.add(&caches.databases, all(), |_| {}, trust_delete_events());
-    watches.add(&caches.users, all(), |_| {}, trust_delete_events());
-}
-
 /// Keeps only the fields that the operator reads: the node name, PVCs and images.
 fn strip_pod_spec(spec: PodSpec) -> PodSpec {
     let containers = spec.containers.into_iter().map(|container| Container {
@@ -162,10 +144,11 @@ struct WatchSpawner<'a> {
 
 impl WatchSpawner<'_> {
     /// Watches by label. Deletions are verified, because an object may only have lost the label.
-    fn add_managed<K>(&mut self, cache: &Arc<Cache<K>>, strip: fn(&mut K))
-    where
-        K: WatchedResource,
-    {
+    fn add_managed<K: Namespaced + Send + Sync + 'static>(
+        &mut self,
+        cache: &Arc<Cache<K>>,
+        strip: fn(&mut K),
+    ) {
         let label_repairer = self.label_repairer.clone();
         let lookup = Box::new(move |before: Arc<K>| -> BoxFuture<'static, LiveLookup> {
             let label_repairer = label_repairer.clone();
@@ -175,15 +158,13 @@ impl WatchSpawner<'_> {
         self.add(cache, managed, strip, lookup);
     }
 
-    fn add<K>(
+    fn add<K: Namespaced + Send + Sync + 'static>(
         &mut self,
         cache: &Arc<Cache<K>>,
         config: watcher::Config,
         strip: fn(&mut K),
         lookup: LookupFn<K>,
-    ) where
-        K: WatchedResource,
-    {
+    ) {
         let client = self.client.clone();
         let api = match self.namespace {
             Some(namespace) => Api::namespaced(client, namespace),
@@ -194,27 +175,4 @@ impl WatchSpawner<'_> {
         let reflector = run_reflector(api, config, cache.clone(), strip, lookup, on_change);
         self.tasks.spawn(reflector);
     }
-}
-
-/// A namespaced resource type that can be watched and cached.
-trait WatchedResource:
-    Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>
-    + Clone
-    + std::fmt::Debug
-    + DeserializeOwned
-    + Send
-    + Sync
-    + 'static
-{
-}
-
-impl<K> WatchedResource for K where
-    K: Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>
-        + Clone
-        + std::fmt::Debug
-        + DeserializeOwned
-        + Send
-        + Sync
-        + 'static
-{
 }

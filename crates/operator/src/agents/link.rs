@@ -3,7 +3,7 @@
 //! Frames and command replies both update the same `AgentStateCache`.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -20,6 +20,7 @@ use wire::{CommandRequest, CommandResponse, HostAddresses, WatchFrame};
 
 use super::state_cache::{AgentSnapshot, AgentStateCache, StateChange};
 use super::{ConnectionPacer, PassTrigger};
+use crate::k8s::lock;
 
 /// The initial reconnect delay, which doubles after each failure.
 const MIN_RECONNECT_BACKOFF: Duration = Duration::from_millis(100);
@@ -30,7 +31,6 @@ const LONG_OUTAGE_RECONNECT_INTERVAL: Duration = Duration::from_secs(2);
 /// A stream times out this long after a heartbeat was due.
 const HEARTBEAT_GRACE_PERIOD: Duration = Duration::from_millis(750);
 
-/// The address and identity of an agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentAddress {
     /// The Pod's UID. A different UID means a different agent.
@@ -41,7 +41,6 @@ pub struct AgentAddress {
     pub server_name: String,
 }
 
-/// The dialer and TLS configuration used to connect.
 #[derive(Clone)]
 pub(super) struct AgentConnector {
     pub(super) dialer: Arc<dyn Dialer>,
@@ -61,24 +60,18 @@ impl AgentConnector {
 
 /// A connection to an agent, closed on drop.
 pub(super) struct AgentLink {
-    address: AgentAddress,
-    shared: Arc<LinkState>,
+    pub(super) address: AgentAddress,
+    pub(super) shared: Arc<LinkState>,
     _task: AbortOnDropHandle<()>,
 }
 
-/// State shared by the watch task and the reconciler.
 pub(super) struct LinkState {
     cache: Mutex<AgentStateCache>,
     connection: Mutex<Option<Connection>>,
     trigger: PassTrigger,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl AgentLink {
-    /// Starts connecting in the background.
     pub(super) fn open(
         address: AgentAddress,
         connector: AgentConnector,
@@ -104,10 +97,6 @@ impl AgentLink {
         }
     }
 
-    pub(super) fn address(&self) -> &AgentAddress {
-        &self.address
-    }
-
     pub(super) fn snapshot(&self, now: Instant) -> AgentSnapshot {
         lock(&self.shared.cache).snapshot(now)
     }
@@ -118,10 +107,6 @@ impl AgentLink {
 
     pub(super) fn last_writable_at(&self) -> Option<Instant> {
         lock(&self.shared.cache).last_writable_at()
-    }
-
-    pub(super) fn shared_state(&self) -> Arc<LinkState> {
-        self.shared.clone()
     }
 }
 
@@ -249,7 +234,6 @@ async fn send_hosts(connection: Connection, mut hosts: watch::Receiver<HostAddre
     }
 }
 
-/// Reads frames until the stream ends or times out.
 async fn read_frames(
     mut body: Incoming,
     timeout: Duration,

@@ -32,6 +32,7 @@ pub use link::AgentAddress;
 use link::{AgentConnector, AgentLink, LinkState};
 pub use pacing::ConnectionPacer;
 use state_cache::StateChange;
+pub(crate) use state_cache::saturating_millis;
 pub use state_cache::{AgentSnapshot, ReachableAgent};
 
 const EXPEDITE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -64,17 +65,14 @@ impl PassTrigger {
         }
     }
 
-    /// Requests an immediate pass.
     pub fn trigger(&self) {
         self.notify.notify_one();
     }
 
-    /// Waits until a pass is requested.
     pub async fn wait(&self) {
         self.notify.notified().await;
     }
 
-    /// Sets whether advancing GTID sets and load statistics trigger a pass.
     pub fn set_wake_on_progress(&self, enabled: bool) {
         self.wake_on_progress.store(enabled, Ordering::Relaxed);
     }
@@ -102,7 +100,6 @@ impl PassTrigger {
     }
 }
 
-/// Decrements the gauge of connected agents on drop.
 struct ConnectionGaugeGuard(Gauge);
 
 impl Drop for ConnectionGaugeGuard {
@@ -111,7 +108,6 @@ impl Drop for ConnectionGaugeGuard {
     }
 }
 
-/// A failure to get a reply to a command.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentRequestError {
     #[error(transparent)]
@@ -126,7 +122,6 @@ pub enum AgentRequestError {
     Dial(#[from] DialError),
 }
 
-/// The operator's TLS client identity for one cluster.
 #[derive(Clone)]
 struct ClientIdentity {
     ca: CertificateAndKey,
@@ -134,7 +129,6 @@ struct ClientIdentity {
     issued_at: OffsetDateTime,
 }
 
-/// The connections to all agents of one cluster.
 pub struct AgentPool {
     links: BTreeMap<Ordinal, AgentLink>,
     identity: Option<ClientIdentity>,
@@ -192,23 +186,18 @@ impl AgentPool {
         self.links.retain(|ordinal, link| {
             addresses
                 .get(ordinal)
-                .is_none_or(|address| address == link.address())
+                .is_none_or(|address| *address == link.address)
         });
         for (ordinal, address) in addresses {
             self.links.entry(ordinal).or_insert_with(|| {
-                let dialer = self.dialer.clone();
-                let tls = tls.clone();
-                AgentLink::open(
-                    address,
-                    AgentConnector {
-                        dialer,
-                        tls,
-                        heartbeat,
-                        pacer: self.pacer.clone(),
-                        hosts: self.hosts.subscribe(),
-                    },
-                    self.trigger.clone(),
-                )
+                let connector = AgentConnector {
+                    dialer: self.dialer.clone(),
+                    tls: tls.clone(),
+                    heartbeat,
+                    pacer: self.pacer.clone(),
+                    hosts: self.hosts.subscribe(),
+                };
+                AgentLink::open(address, connector, self.trigger.clone())
             });
         }
         refreshed
@@ -265,22 +254,18 @@ impl AgentPool {
 
     /// How long instances without a link count as unreachable.
     pub(crate) fn milliseconds_without_link(&self, now: Instant) -> u64 {
-        let elapsed = now.saturating_duration_since(self.created_at);
-        u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)
+        saturating_millis(now.saturating_duration_since(self.created_at))
     }
 
     /// When the instance was last known to accept writes.
     pub(crate) fn last_writable_at(&self, ordinal: Ordinal) -> Option<Instant> {
-        self.links
-            .get(&ordinal)
-            .and_then(AgentLink::last_writable_at)
+        self.links.get(&ordinal)?.last_writable_at()
     }
 
-    /// Returns a client for one agent. Clients can be used concurrently.
     pub fn client(&self, ordinal: Ordinal) -> Option<AgentClient> {
         let link = self.links.get(&ordinal)?;
         Some(AgentClient {
-            shared: link.shared_state(),
+            shared: link.shared.clone(),
             term: self.term.clone(),
         })
     }
@@ -295,14 +280,12 @@ impl AgentPool {
     }
 }
 
-/// Sends requests to one agent.
 pub struct AgentClient {
     shared: Arc<LinkState>,
     term: CurrentTerm,
 }
 
 impl AgentClient {
-    /// Sends a command and waits for the reply, up to the timeout.
     pub async fn send_command(
         &self,
         request: &CommandRequest,
@@ -325,7 +308,6 @@ impl AgentClient {
         });
     }
 
-    /// Asks the agent to validate a MySQL configuration without applying it.
     pub async fn validate_config(
         &self,
         request: &ConfigValidationRequest,
@@ -335,7 +317,6 @@ impl AgentClient {
             .await
     }
 
-    /// Asks the agent what a MySQL upgrade would break.
     pub(crate) async fn check_upgrade(
         &self,
         request: &upgrade_check::Request,

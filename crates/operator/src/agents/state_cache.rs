@@ -17,7 +17,6 @@ use wire::{
 /// Time allowed for a new link to connect and receive its first frame.
 const FIRST_FRAME_GRACE_PERIOD: Duration = Duration::from_secs(3);
 
-/// The latest state received from an agent.
 #[derive(Debug, Clone)]
 pub(super) struct AgentStateCache {
     state: Option<AgentState>,
@@ -40,7 +39,6 @@ pub(super) struct AgentStateCache {
 /// The kind of a state change, which determines whether it triggers a pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum StateChange {
-    /// No change.
     Insignificant,
     /// Only lag, connection counts or disk usage changed. Ignored while the cluster is idle.
     LoadStatistics,
@@ -52,7 +50,6 @@ pub(super) enum StateChange {
     Significant,
 }
 
-/// An agent's state as seen by one pass.
 #[derive(Debug, Clone, PartialEq)]
 pub enum AgentSnapshot {
     /// The agent sent a frame recently.
@@ -61,16 +58,13 @@ pub enum AgentSnapshot {
     Unreachable {
         /// Time since the last frame.
         milliseconds: u64,
-        /// The connection error.
         reason: String,
     },
 }
 
-/// The state of a reachable agent.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ReachableAgent {
     pub state: AgentState,
-    /// Time since the state last changed.
     pub unchanged_milliseconds: u64,
     /// Time since the last frame.
     pub frame_age_milliseconds: u64,
@@ -96,7 +90,6 @@ impl AgentStateCache {
         }
     }
 
-    /// Applies a frame from the watch stream.
     pub(super) fn apply_frame(&mut self, frame: WatchFrame, now: Instant) -> StateChange {
         let reconnected = self.disconnect_reason.take().is_some();
         self.last_frame_at = Some(now);
@@ -173,7 +166,6 @@ impl AgentStateCache {
         now.saturating_duration_since(self.last_frame_at.unwrap_or(self.created_at))
     }
 
-    /// Returns the state for use in one pass.
     pub(super) fn snapshot(&self, now: Instant) -> AgentSnapshot {
         let since_last_frame = self.since_last_frame(now);
         let unreachable = |reason: &str| AgentSnapshot::Unreachable {
@@ -219,7 +211,7 @@ pub(super) fn align_with_oldest_frame(snapshots: &mut BTreeMap<Ordinal, AgentSna
     }
 }
 
-fn saturating_millis(duration: Duration) -> u64 {
+pub(crate) fn saturating_millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 

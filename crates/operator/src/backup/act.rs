@@ -5,31 +5,30 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use api::{MySQLBackup, MySQLBackupStatus, MySQLCluster};
-use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use katazuke_core::record::Ordinal;
-use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
-use kube::{Api, Resource, ResourceExt};
+use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
+use kube::{Api, ResourceExt};
 use manifests::FieldManager;
 use manifests::backup::{self, BackupRequest};
-use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use super::job::ObservedJob;
 use super::record_status;
 use super::restore::awaits_restore;
-use crate::context::{Context, object_reference};
+use crate::context::Context;
 use crate::events::{ClusterEvent, EventReason};
+use crate::k8s::Namespaced;
 use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
 use crate::k8s::apply::to_apply_patch;
 use crate::k8s::merge::merge_patch;
 use crate::k8s::ownership::is_owned_by;
+use crate::k8s::params::{patch_params, post_params};
 use crate::metrics::ErrorStep;
 use crate::model::pvc_usage::is_cluster_pvc;
 use crate::model::validated_spec::ValidatedSpec;
 
-/// One side effect.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Step {
     /// Creates an automatic MySQLBackup. The message says why.
@@ -133,10 +132,7 @@ pub(super) async fn set_record_status(
         "metadata": {"resourceVersion": backup.resource_version()},
         "status": merge_patch(&json!(backup.status), &json!(status)).unwrap_or(json!({})),
     });
-    let params = PatchParams {
-        field_manager: Some(FieldManager::Backups.name().to_owned()),
-        ..PatchParams::default()
-    };
+    let params = patch_params(FieldManager::Backups);
     let name = backup.name_any();
     let namespace = backup.namespace().unwrap_or_default();
     let api: Api<MySQLBackup> = Api::namespaced(context.client.clone(), &namespace);
@@ -144,14 +140,11 @@ pub(super) async fn set_record_status(
     let written = unless_stale(result, format!("update the status of MySQLBackup {name}"))?;
     let event = written.and_then(|_| record_status::event(backup, status));
     if let Some(event) = &event {
-        context
-            .events
-            .publish(&object_reference(backup), event.clone());
+        context.publish(backup, event.clone());
     }
     Ok(event)
 }
 
-/// Executes steps for one cluster.
 pub(super) struct StepExecutor<'a> {
     pub context: &'a Context,
     pub cluster: &'a MySQLCluster,
@@ -181,14 +174,15 @@ impl StepExecutor<'_> {
     }
 
     pub(super) fn publish(&self, event: ClusterEvent) {
-        self.context
-            .events
-            .publish(&object_reference(self.cluster), event);
+        self.context.publish(self.cluster, event);
     }
 
     async fn create_record(&self, name: &str, trigger: &str, why: &str) -> Result<(), StepError> {
-        let record = backup::automatic_backup(self.spec()?.cluster(), name.to_owned(), trigger);
-        let result = self.api().create(&post_params(), &record).await;
+        let record = backup::automatic_backup(&self.spec()?.cluster, name.to_owned(), trigger);
+        let result = self
+            .api()
+            .create(&post_params(FieldManager::Backups), &record)
+            .await;
         if unless_stale(result, format!("create MySQLBackup {name}"))?.is_some() {
             let reason = match trigger {
                 "ArchiveGap" | "HistoryForked" => EventReason::BackupNeeded,
@@ -204,7 +198,7 @@ impl StepExecutor<'_> {
 
     /// Reads the MySQLBackup first, because a stale cache may show a finished one as pending.
     async fn start_backup_job(&self, request: &BackupRequest) -> Result<(), StepError> {
-        let cluster = self.spec()?.cluster();
+        let cluster = &self.spec()?.cluster;
         let spec = cluster.backup.as_ref().ok_or(StepError::NoValidSpec)?;
         let live = self
             .get::<MySQLBackup>(&request.name)
@@ -219,7 +213,7 @@ impl StepExecutor<'_> {
 
     /// Reads the MySQLCluster first, so that a stale cache cannot repeat a restore.
     async fn start_restore_job(&self, attempt: u32) -> Result<(), StepError> {
-        let cluster = self.spec()?.cluster();
+        let cluster = &self.spec()?.cluster;
         let spec = cluster.restore.as_ref().ok_or(StepError::NoValidSpec)?;
         let live = self.get::<MySQLCluster>(&cluster.name).await?;
         let is_due = live.is_some_and(|live| {
@@ -236,7 +230,10 @@ impl StepExecutor<'_> {
 
     async fn create_job(&self, job: &Job) -> Result<(), StepError> {
         let name = job.name_any();
-        let result = self.api().create(&post_params(), job).await;
+        let result = self
+            .api()
+            .create(&post_params(FieldManager::Backups), job)
+            .await;
         if unless_stale(result, format!("create Job {name}"))?.is_some() {
             return Ok(());
         }
@@ -289,25 +286,5 @@ impl StepExecutor<'_> {
     fn api<K: Namespaced>(&self) -> Api<K> {
         let namespace = self.cluster.namespace().unwrap_or_default();
         Api::namespaced(self.context.client.clone(), &namespace)
-    }
-}
-
-trait Namespaced:
-    Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned
-{
-}
-
-impl<K> Namespaced for K where
-    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
-        + Clone
-        + Debug
-        + DeserializeOwned
-{
-}
-
-fn post_params() -> PostParams {
-    PostParams {
-        dry_run: false,
-        field_manager: Some(FieldManager::Backups.name().to_owned()),
     }
 }

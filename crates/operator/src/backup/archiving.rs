@@ -11,7 +11,6 @@ const FAILURE_GRACE_SECONDS: i64 = 60;
 /// An error's text may differ with every attempt. It is copied to the status this often.
 const MESSAGE_REFRESH_SECONDS: i64 = 300;
 
-/// The result of asking the archiver for its status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum ArchiverObservation {
     /// The cluster has never had a primary.

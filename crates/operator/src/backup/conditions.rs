@@ -25,7 +25,7 @@ const OVERDUE_SECONDS: i64 = 6 * 3600;
 pub(super) const BACKUP_FAILED: &str = "BackupFailed";
 const OVERDUE: &str = "Overdue";
 
-/// Builds `status.backup`. The list is kept while the archiver has not reported one.
+/// The list is kept while the archiver has not reported one.
 pub(super) fn backup_status(
     snapshot: &BackupSnapshot,
     schedule: String,
@@ -178,7 +178,6 @@ pub(super) fn verified(snapshot: &BackupSnapshot, previous: &BackupReport) -> Co
     ConditionState::new(Some(true), "VerificationPassed", message)
 }
 
-/// The metric values of a cluster with `spec.backup`.
 pub(super) fn metric_values(
     snapshot: &BackupSnapshot,
     status: &ClusterBackupStatus,

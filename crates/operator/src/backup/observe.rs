@@ -24,7 +24,6 @@ use crate::model::record::is_bootstrapped;
 
 const STATUS_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
 
-/// Observes the objects of one cluster.
 pub(super) struct Observer<'a> {
     pub context: &'a Context,
     pub key: &'a ClusterKey,
@@ -57,18 +56,14 @@ impl Observer<'_> {
         }
         let spec = pod.and_then(|pod| pod.spec.as_ref());
         let main = spec.and_then(|spec| spec.containers.iter().find(|it| it.name == CONTAINER));
-        let subject = [BACKUP_UID, ATTEMPT].map(|key| job.annotations().get(key));
+        let annotation = |key| job.annotations().get(key).cloned();
+        let subject = annotation(BACKUP_UID).or_else(|| annotation(ATTEMPT));
         Some(ObservedJob {
             name,
             uid,
-            subject: subject
-                .into_iter()
-                .flatten()
-                .next()
-                .cloned()
-                .unwrap_or_default(),
+            subject: subject.unwrap_or_default(),
             created_at: to_seconds(job.metadata.creation_timestamp.as_ref()).unwrap_or_default(),
-            spec_hash: job.annotations().get(SPEC_HASH).cloned(),
+            spec_hash: annotation(SPEC_HASH),
             image: main.and_then(|container| container.image.clone()),
             state,
         })

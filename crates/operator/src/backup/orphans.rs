@@ -11,13 +11,12 @@ use crate::context::Context;
 /// A check reads only the caches.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
-/// Runs until it is dropped.
 pub(crate) async fn report_missing_clusters(context: Arc<Context>) {
     let caches = &context.caches;
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let mut keys = caches.backups.keys();
-        keys.retain(|key| caches.clusters.get(key, &key.name).is_none());
+        keys.retain(|key| caches.cluster(key).is_none());
         keys.retain(|key| !caches.clusters.is_unreadable(key));
         for key in keys {
             let message = format!(

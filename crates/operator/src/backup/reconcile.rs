@@ -86,7 +86,6 @@ impl Drop for BackupReconciler {
     }
 }
 
-/// The inputs and the accumulated results of one pass.
 struct Pass {
     cluster: Arc<MySQLCluster>,
     now: i64,
@@ -117,8 +116,7 @@ impl BackupReconciler {
         let cluster = self
             .context
             .caches
-            .clusters
-            .get(&self.key, &self.key.name)
+            .cluster(&self.key)
             .filter(|it| it.metadata.uid.as_deref() == Some(&self.uid))?;
         if cluster.metadata.deletion_timestamp.is_some() {
             return Some(IDLE_INTERVAL);
@@ -141,7 +139,7 @@ impl BackupReconciler {
         let resources = self.shared.resource_report();
         let valid_spec = resources.valid_spec.as_deref();
         let mut pass = Pass {
-            spec_hash: valid_spec.and_then(|spec| manifests::backup::job_spec_hash(spec.cluster())),
+            spec_hash: valid_spec.and_then(|spec| manifests::backup::job_spec_hash(&spec.cluster)),
             now: jiff::Timestamp::now().as_second(),
             previous: self.shared.backup.report(cluster.status.as_ref()),
             cluster: cluster.clone(),

@@ -49,28 +49,22 @@ pub(super) fn unavailable(
     }
 }
 
-/// The status of the backup that `job` executes.
 pub(super) fn from_job(
     backup: &MySQLBackup,
     job: &ObservedJob,
     cluster_uid: &str,
     now: i64,
 ) -> MySQLBackupStatus {
-    let running = |stage: &str, reason, message: String| MySQLBackupStatus {
-        stage: Some(stage.to_owned()),
-        ..status_with(
-            backup,
-            BackupPhase::Running,
-            ConditionState::new(None, reason, message),
-            now,
-        )
+    let running = |stage: &str, reason, message: String| {
+        let state = ConditionState::new(None, reason, message);
+        MySQLBackupStatus {
+            stage: Some(stage.to_owned()),
+            ..status_with(backup, BackupPhase::Running, state, now)
+        }
     };
     let progressing = |stage: &str, percent| {
-        let message = format!(
-            "Job {} is running ({}).",
-            job.name,
-            describe_stage(stage, percent)
-        );
+        let progress = describe_stage(stage, percent);
+        let message = format!("Job {} is running ({progress}).", job.name);
         running(stage, "Running", message)
     };
     let failed = |reason: &str, message: &str| {

@@ -9,7 +9,6 @@ use sha2::{Digest, Sha256};
 
 use super::report::to_timestamp;
 
-/// A parsed cron expression in its time zone.
 #[derive(Debug, Clone)]
 pub(super) struct Schedule {
     cron: Cron,

@@ -9,19 +9,18 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::{ObjectReference, Pod, PodStatus, Service};
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointConditions, EndpointSlice};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
+use kube::api::{Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
 use manifests::{FieldManager, labels};
 use tokio::time::Instant;
 
+use crate::k8s::params::delete_if_same_uid;
 use crate::k8s::write_limits::{ObjectPath, WriteRateLimiter};
 
-/// Names the Service that an EndpointSlice belongs to.
 const SERVICE_NAME_LABEL: &str = "kubernetes.io/service-name";
 /// Names the controller of an EndpointSlice (Kubernetes docs, EndpointSlices, "Management").
 const MANAGED_BY_LABEL: &str = "endpointslice.kubernetes.io/managed-by";
 
-/// A failure to update the fallback EndpointSlice.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum EndpointSliceError {
     #[error("failed to update the endpoints of Service {service}: {n}", n = crate::k8s::api_error::api_error_message(source))]
@@ -43,7 +42,6 @@ pub(crate) enum EndpointSliceError {
     RateLimited { namespace: String, slice: String },
 }
 
-/// Manages the fallback EndpointSlice of one Service.
 pub(crate) struct FallbackEndpointSlice<'a> {
     pub(crate) client: &'a Client,
     pub(crate) writes: &'a WriteRateLimiter,
@@ -51,13 +49,11 @@ pub(crate) struct FallbackEndpointSlice<'a> {
     pub(crate) service: &'a str,
 }
 
-/// Whether `slice` belongs to `service`.
 pub(crate) fn belongs_to_service(slice: &EndpointSlice, service: &str) -> bool {
     let label = slice.labels().get(SERVICE_NAME_LABEL);
     label.is_some_and(|label| label == service)
 }
 
-/// Whether the operator created `slice`.
 pub(crate) fn is_fallback_slice(slice: &EndpointSlice) -> bool {
     let manager = slice.labels().get(MANAGED_BY_LABEL);
     manager.is_some_and(|manager| manager == labels::KATAZUKE)
@@ -73,15 +69,10 @@ impl FallbackEndpointSlice<'_> {
     ) -> Result<bool, EndpointSliceError> {
         let services: Api<Service> = Api::namespaced(self.client.clone(), self.namespace);
         let pods: Api<Pod> = Api::namespaced(self.client.clone(), self.namespace);
-        let service = services
-            .get_opt(self.service)
-            .await
-            .map_err(|error| self.api_error(error))?;
-        let pod = pods
-            .get_opt(pod)
-            .await
-            .map_err(|error| self.api_error(error))?
-            .filter(|pod| pod.uid().as_deref() == Some(uid));
+        let failed = |error| self.api_error(error);
+        let service = services.get_opt(self.service).await.map_err(failed)?;
+        let pod = pods.get_opt(pod).await.map_err(failed)?;
+        let pod = pod.filter(|pod| pod.uid().as_deref() == Some(uid));
         let (Some(service), Some(pod)) = (service, pod) else {
             return Ok(false);
         };
@@ -89,15 +80,12 @@ impl FallbackEndpointSlice<'_> {
             let service = self.service.to_owned();
             return Err(EndpointSliceError::SelectorMismatch { service });
         }
-        let Some(slice) = build_slice(&self.name(), &service, &pod) else {
+        let name = self.name();
+        let Some(slice) = build_slice(&name, &service, &pod) else {
             return Ok(false);
         };
         // Read from the API server, because the cache may be stale.
-        let found = self
-            .slice_api()
-            .get_opt(&self.name())
-            .await
-            .map_err(|error| self.api_error(error))?;
+        let found = self.slice_api().get_opt(&name).await.map_err(failed)?;
         if found.is_some_and(|found| addresses(&found).eq(addresses(&slice))) {
             return Ok(false);
         }
@@ -108,33 +96,27 @@ impl FallbackEndpointSlice<'_> {
             return Err(EndpointSliceError::RateLimited { namespace, slice });
         }
         let params = PatchParams::apply(FieldManager::Routing.name());
-        let applied = Patch::Apply(&slice);
-        let applied = self
-            .slice_api()
-            .patch(&self.name(), &params, &applied)
-            .await;
-        applied.map_err(|error| self.api_error(error))?;
+        let patch = Patch::Apply(&slice);
+        self.slice_api()
+            .patch(&name, &params, &patch)
+            .await
+            .map_err(failed)?;
         Ok(true)
     }
 
-    /// Deletes the fallback EndpointSlice and returns whether it existed.
+    /// Returns whether the slice existed.
     pub(crate) async fn delete(&self) -> Result<bool, EndpointSliceError> {
         let slices = self.slice_api();
-        let found = slices
-            .get_opt(&self.name())
-            .await
-            .map_err(|error| self.api_error(error))?;
+        let failed = |error| self.api_error(error);
+        let found = slices.get_opt(&self.name()).await.map_err(failed)?;
         let Some(found) = found.filter(is_fallback_slice) else {
             return Ok(false);
         };
-        let params = DeleteParams::default().preconditions(Preconditions {
-            uid: found.uid(),
-            resource_version: None,
-        });
+        let params = delete_if_same_uid(&found);
         match slices.delete(&self.name(), &params).await {
             Ok(_) => Ok(true),
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(false),
-            Err(error) => Err(self.api_error(error)),
+            Err(error) => Err(failed(error)),
         }
     }
 

@@ -11,8 +11,8 @@ use manifests::labels;
 use serde_json::Value;
 
 use super::unmanaged_status::UnmanagedReport;
+use crate::context::Context;
 use crate::context::shard::Shard;
-use crate::context::{Context, object_reference};
 use crate::events::{ClusterEvent, EventReason};
 
 /// A shard is inactive if its Lease has not changed between two checks.
@@ -82,5 +82,5 @@ async fn report(context: &Context, shard: &Shard, cluster: &MySQLCluster) {
         tracing::warn!(%error, shard, "failed to report a cluster of an inactive shard");
     }
     let event = ClusterEvent::new(EventReason::ShardInactive, why);
-    context.events.publish(&object_reference(cluster), event);
+    context.publish(cluster, event);
 }

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::MySQLCluster;
-use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Client, Resource, ResourceExt};
@@ -24,6 +23,7 @@ use tracing::Instrument;
 
 use crate::context::shard::Shard;
 use crate::events::{ClusterEvent, EventPublisher, EventReason};
+use crate::k8s::Namespaced;
 use crate::k8s::cache::{Cache, ClusterKey, LiveLookup, key_by_label};
 use crate::k8s::conflict::{last_external_manager, last_manager_sentence};
 use crate::k8s::write_limits::{ObjectPath, WriteRateLimiter};
@@ -40,9 +40,7 @@ pub struct LabelRepairer {
     pub client: Client,
     /// Only the leader writes.
     pub term: CurrentTerm,
-    /// Publishes an Event for each repair.
     pub events: EventPublisher,
-    /// The per-object write rate limiter.
     pub writes: WriteRateLimiter,
     pub clusters: Arc<Cache<MySQLCluster>>,
     /// Only the objects of this shard are repaired.
@@ -61,13 +59,7 @@ impl LabelRepairer {
     /// Looks up an object that a watch reports as deleted or relabeled, and restores the labels of
     /// its cached version `before`. A standby only reads; its watch will deliver the leader's
     /// repair.
-    pub async fn look_up<K>(&self, before: Arc<K>) -> LiveLookup
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
-            + Clone
-            + Debug
-            + DeserializeOwned,
-    {
+    pub async fn look_up<K: Namespaced>(&self, before: Arc<K>) -> LiveLookup {
         let key = key_by_label(before.as_ref()).unwrap_or_else(|| ClusterKey {
             namespace: before.namespace().unwrap_or_default(),
             name: String::new(),
@@ -91,13 +83,7 @@ impl LabelRepairer {
         lookup.instrument(span).await.unwrap_or(LiveLookup::Unknown)
     }
 
-    async fn fetch_and_repair<K>(&self, before: &K, may_write: MayWrite) -> LiveLookup
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
-            + Clone
-            + Debug
-            + DeserializeOwned,
-    {
+    async fn fetch_and_repair<K: Namespaced>(&self, before: &K, may_write: MayWrite) -> LiveLookup {
         let name = before.name_any();
         let namespace = before.namespace().unwrap_or_default();
         let api: Api<K> = Api::namespaced(self.client.clone(), &namespace);

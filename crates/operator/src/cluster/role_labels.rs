@@ -13,10 +13,8 @@ use serde_json::json;
 
 use crate::k8s::conflict::{conflicting_managers, last_external_manager};
 
-/// The field path of the role label.
 pub(crate) const ROLE_LABEL_PATH: &str = ".metadata.labels.mysql.katazuke.dev/role";
 
-/// The result of updating role labels.
 pub(crate) struct RoleLabelUpdate {
     /// The field managers that previously owned the labels.
     pub previous_managers: Vec<String>,

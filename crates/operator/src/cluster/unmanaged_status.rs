@@ -1,10 +1,12 @@
 //! Writes the status of a cluster that no HA task manages. An HA task restores it afterwards.
 
 use api::MySQLCluster;
-use kube::api::{ApiResource, DynamicObject, Patch, PatchParams};
+use kube::api::{ApiResource, DynamicObject, Patch};
 use kube::{Api, Client};
 use manifests::FieldManager;
 use serde_json::{Value, json};
+
+use crate::k8s::params::patch_params;
 
 /// Why a cluster is not managed.
 pub(super) struct UnmanagedReport<'a> {
@@ -36,10 +38,7 @@ impl UnmanagedReport<'_> {
             "metadata": {"resourceVersion": live["metadata"]["resourceVersion"]},
             "status": {"why": why, "conditions": conditions(&live, self.reason, why)},
         });
-        let params = PatchParams {
-            field_manager: Some(FieldManager::Status.name().to_owned()),
-            ..PatchParams::default()
-        };
+        let params = patch_params(FieldManager::Status);
         let patch = Patch::Merge(patch);
         api.patch_status(self.name, &params, &patch).await.map(drop)
     }

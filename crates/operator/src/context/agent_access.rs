@@ -10,7 +10,7 @@ use kube::ResourceExt;
 use super::Caches;
 use crate::agents::AgentAddress;
 use crate::k8s::cache::ClusterKey;
-use crate::k8s::ownership::{is_created_by, orphan_cluster_uid};
+use crate::k8s::ownership::{is_created_by, is_trusted};
 use crate::model::ordinal::parse_ordinal;
 use crate::model::secrets::certificate_and_key;
 use crate::pki::{CertificateAndKey, InstanceName};
@@ -21,15 +21,12 @@ pub(crate) fn agent_addresses(
     key: &ClusterKey,
     uid: &str,
 ) -> BTreeMap<Ordinal, AgentAddress> {
-    let all = caches
-        .pods
-        .for_cluster(key)
-        .into_iter()
-        .filter_map(|(name, pod)| {
-            let instance = parse_ordinal(&key.name, &name)?;
-            Some((instance, agent_address(&pod, &name, key, uid)?))
-        });
-    all.collect()
+    let pods = caches.pods.for_cluster(key).into_iter();
+    pods.filter_map(|(name, pod)| {
+        let instance = parse_ordinal(&key.name, &name)?;
+        Some((instance, agent_address(&pod, &name, key, uid)?))
+    })
+    .collect()
 }
 
 /// Returns `None` if the Pod has no IP or belongs to another cluster.
@@ -52,18 +49,9 @@ pub(crate) fn agent_address(
     })
 }
 
-/// Returns the cluster's CA. The key of a Secret that the cluster did not create is known to a
-/// third party, so such a Secret is ignored.
+/// Returns the cluster's CA, unless its Secret is not trusted.
 pub(crate) fn cached_ca(caches: &Caches, key: &ClusterKey, uid: &str) -> Option<CertificateAndKey> {
-    let secret = caches
-        .secrets
-        .get(key, &manifests::names::ca_secret(&key.name))?;
-    let controller = secret
-        .owner_references()
-        .iter()
-        .find(|owner| owner.controller == Some(true));
-    let creator_uid = controller
-        .map(|owner| owner.uid.as_str())
-        .or_else(|| orphan_cluster_uid(&*secret))?;
-    certificate_and_key(&secret).filter(|_| creator_uid == uid)
+    let name = manifests::names::ca_secret(&key.name);
+    let secret = caches.secrets.get(key, &name)?;
+    certificate_and_key(&secret).filter(|_| is_trusted(&*secret, &[uid]))
 }

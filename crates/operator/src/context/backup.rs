@@ -1,7 +1,7 @@
 //! The backup task's part of the MySQLCluster status, and the state it shares with the HA task.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use api::{
@@ -11,6 +11,8 @@ use api::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use tokio::sync::Notify;
 use tokio::time::Instant;
+
+use crate::k8s::lock;
 
 /// Bridges the gaps between the steps of a rebuild, and between the attempts of a failing clone.
 const CLONE_HOLD_TIME: Duration = Duration::from_secs(10);
@@ -25,7 +27,6 @@ pub(crate) struct BackupReport {
 }
 
 impl BackupReport {
-    /// Extracts the report that a status contains.
     pub(crate) fn from_status(status: Option<&MySQLClusterStatus>) -> Self {
         let Some(status) = status else {
             return Self::default();
@@ -99,8 +100,4 @@ impl SharedBackupState {
         let recent = seen.iter().filter(|(_, at)| at.elapsed() < CLONE_HOLD_TIME);
         recent.map(|(activity, _)| *activity).max()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -15,14 +15,11 @@ use crate::k8s::cache::{Cache, ClusterKey, key_by_label, key_by_name};
 
 pub struct Caches {
     pub clusters: Arc<Cache<MySQLCluster>>,
-    /// Instance Pods.
     pub pods: Arc<Cache<Pod>>,
-    /// Instance PVCs.
     pub pvcs: Arc<Cache<PersistentVolumeClaim>>,
     pub services: Arc<Cache<Service>>,
     pub config_maps: Arc<Cache<ConfigMap>>,
     pub secrets: Arc<Cache<Secret>>,
-    /// The EndpointSlices of managed Services.
     pub endpoint_slices: Arc<Cache<EndpointSlice>>,
     pub pdbs: Arc<Cache<PodDisruptionBudget>>,
     /// All Nodes. Only their taints are used.
@@ -103,14 +100,16 @@ impl Caches {
             && self.backup_pods.is_synced()
     }
 
+    pub(crate) fn cluster(&self, key: &ClusterKey) -> Option<Arc<MySQLCluster>> {
+        self.clusters.get(key, &key.name)
+    }
+
     pub fn node(&self, name: &str) -> Option<Arc<Node>> {
-        self.nodes.get(
-            &ClusterKey {
-                namespace: String::new(),
-                name: name.to_owned(),
-            },
-            name,
-        )
+        let key = ClusterKey {
+            namespace: String::new(),
+            name: name.to_owned(),
+        };
+        self.nodes.get(&key, name)
     }
 }
 

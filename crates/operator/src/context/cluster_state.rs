@@ -1,7 +1,7 @@
 //! State shared by the tasks of one cluster.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use katazuke_core::conditions::Condition;
 use prometheus_client::metrics::gauge::Gauge;
@@ -12,23 +12,21 @@ use super::config_validation::ConfigValidations;
 use super::mysqld_states::MysqldStates;
 use super::upgrade_check::UpgradeChecks;
 use crate::agents::PassTrigger;
+use crate::k8s::lock;
 use crate::model::pod_diagnosis::EventMessages;
 use crate::model::validated_spec::ValidatedSpec;
 use crate::pass::PassCounter;
 
 /// State shared by a cluster's resources task, which reconciles owned objects, and its HA task. The
 /// HA task does not wait for the resources task.
+#[derive(Default)]
 pub struct SharedClusterState {
-    /// Wakes the HA task.
     pub wake: PassTrigger,
     pub wake_resources: Notify,
     /// Assigns pass ids for both tasks.
     pub passes: PassCounter,
-    /// The validation of the latest `spec.config` change.
     pub config_validations: ConfigValidations,
-    /// The check of a pending MySQL upgrade.
     pub upgrade_checks: UpgradeChecks,
-    /// Whether each Pod's mysqld started.
     pub mysqld_states: MysqldStates,
     pub backup: SharedBackupState,
     resource_report: Mutex<ResourceReport>,
@@ -41,13 +39,11 @@ pub struct ResourceReport {
     pub generation: Option<i64>,
     /// The last spec that was valid.
     pub valid_spec: Option<Arc<ValidatedSpec>>,
-    /// The conditions about owned objects.
     pub conditions: Vec<Condition>,
     /// Event messages that explain pending Pods and PVCs.
     pub event_messages: EventMessages,
     /// What would happen to the data if the resource were deleted now.
     pub on_deletion: Option<String>,
-    /// Warnings about the spec and Pods, for `status.warnings`.
     pub warnings: Vec<api::ClusterWarning>,
     pub expiries: CertificateExpiries,
 }
@@ -76,29 +72,17 @@ impl SharedClusterState {
     pub fn new(connected: Gauge) -> Self {
         Self {
             wake: PassTrigger::new(connected),
-            wake_resources: Notify::new(),
-            passes: PassCounter::default(),
-            config_validations: ConfigValidations::default(),
-            upgrade_checks: UpgradeChecks::default(),
-            mysqld_states: MysqldStates::default(),
-            backup: SharedBackupState::default(),
-            resource_report: Mutex::default(),
+            ..Self::default()
         }
     }
 
     pub fn resource_report(&self) -> ResourceReport {
-        self.resource_report
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        lock(&self.resource_report).clone()
     }
 
     /// Stores a report and wakes the HA task, which writes it to the status.
     pub fn set_resource_report(&self, resource_report: ResourceReport) {
-        *self
-            .resource_report
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner) = resource_report;
+        *lock(&self.resource_report) = resource_report;
         self.wake.trigger();
         self.backup.wake.notify_one();
     }

@@ -5,7 +5,7 @@
 //! upgrade omits the CRD, the old operator Pods keep running. If the schema is unavailable the
 //! check passes, and strict field validation rejects the write instead.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use kube::Client;
@@ -13,6 +13,7 @@ use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
 use super::Context;
+use crate::k8s::lock;
 use crate::metrics::{ErrorStep, OUTDATED_CRD_REASON};
 
 /// The OpenAPI schema of the API group, readable by any authenticated user.
@@ -51,7 +52,6 @@ impl MissingCrdFields {
 #[derive(Default)]
 pub struct CrdSchemaCheck(Mutex<CrdState>);
 
-/// The state of the installed CRD.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum CrdState {
     #[default]
@@ -64,13 +64,12 @@ pub enum CrdState {
 
 impl CrdSchemaCheck {
     pub fn state(&self) -> CrdState {
-        let current = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        current.clone()
+        lock(&self.0).clone()
     }
 
     /// Stores a result and returns whether it changed.
     fn update(&self, new_state: &CrdState) -> bool {
-        let mut current = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = lock(&self.0);
         let changed = *current != *new_state;
         current.clone_from(new_state);
         changed

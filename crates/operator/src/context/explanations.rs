@@ -1,7 +1,7 @@
 //! The last pass of each cluster, rendered as text or JSON for `katazuke explain`.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use k8s_openapi::jiff::Timestamp;
 use katazuke_core::conditions::Condition;
@@ -13,6 +13,7 @@ use katazuke_core::{Instance, Judgement, Member, Observed, Plan, Seen, Situation
 use wire::explanation::{self, Explanation};
 
 use crate::k8s::cache::ClusterKey;
+use crate::k8s::lock;
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub enum OutputFormat {
@@ -22,11 +23,9 @@ pub enum OutputFormat {
     Json,
 }
 
-/// The last pass of each cluster.
 #[derive(Debug, Default)]
 pub struct PassExplanations(Mutex<BTreeMap<ClusterKey, PassExplanation>>);
 
-/// The input and decisions of one pass.
 #[derive(Debug)]
 pub struct PassExplanation {
     pub at: Timestamp,
@@ -39,17 +38,17 @@ pub struct PassExplanation {
 
 impl PassExplanations {
     pub fn store(&self, key: &ClusterKey, explanation: PassExplanation) {
-        self.lock().insert(key.clone(), explanation);
+        lock(&self.0).insert(key.clone(), explanation);
     }
 
     /// Removes a cluster's entry after its deletion or the loss of leadership.
     pub fn remove(&self, key: &ClusterKey) {
-        self.lock().remove(key);
+        lock(&self.0).remove(key);
     }
 
     /// Returns the cluster's situation, or `None` before its first pass.
     pub fn situation(&self, key: &ClusterKey) -> Option<Situation> {
-        let all = self.lock();
+        let all = lock(&self.0);
         Some(all.get(key)?.judgement.situation)
     }
 
@@ -59,16 +58,12 @@ impl PassExplanations {
     }
 
     pub fn render_as(&self, key: &ClusterKey, format: OutputFormat) -> Option<String> {
-        let all = self.lock();
+        let all = lock(&self.0);
         let pass = all.get(key)?;
         Some(match format {
             OutputFormat::Text => pass.to_text(key),
             OutputFormat::Json => format!("{:#}\n", serde_json::json!(pass.to_wire())),
         })
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<ClusterKey, PassExplanation>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

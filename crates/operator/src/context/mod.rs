@@ -16,14 +16,13 @@ pub(crate) mod upgrade_check;
 use std::sync::Arc;
 
 use dial::Dialer;
-use k8s_openapi::api::core::v1::ObjectReference;
 use kube::{Client, Resource};
 use leader::CurrentTerm;
 use manifests::Platform;
 use tokio::sync::Semaphore;
 
 use crate::agents::ConnectionPacer;
-use crate::events::EventPublisher;
+use crate::events::{ClusterEvent, EventPublisher};
 use crate::k8s::budget::ApiBudget;
 use crate::metrics::Metrics;
 use crd_check::CrdSchemaCheck;
@@ -43,7 +42,6 @@ pub enum GameDayMode {
     Armed,
 }
 
-/// Dependencies shared by all tasks.
 pub struct Context {
     /// The Kubernetes client for background work. It writes only while this process is the leader.
     pub client: Client,
@@ -54,14 +52,12 @@ pub struct Context {
     pub caches: Caches,
     pub metrics: Arc<Metrics>,
     pub term: CurrentTerm,
-    /// Opens connections to agents.
     pub dialer: Arc<dyn Dialer>,
     pub events: EventPublisher,
     /// Limits concurrent connection attempts.
     pub pacer: ConnectionPacer,
     /// The last pass of each cluster, for `katazuke explain`.
     pub explanations: PassExplanations,
-    /// Whether the installed CRD has every field of the HA record.
     pub crd_check: CrdSchemaCheck,
     /// Limits concurrent reconciliations of owned objects.
     pub reconcile_permits: Semaphore,
@@ -73,7 +69,9 @@ pub struct Context {
     pub game_days: GameDayMode,
 }
 
-/// Returns a reference to `object` for use in Events.
-pub fn object_reference<K: Resource<DynamicType = ()>>(object: &K) -> ObjectReference {
-    object.object_ref(&())
+impl Context {
+    /// Queues an Event about `object`.
+    pub(crate) fn publish(&self, object: &impl Resource<DynamicType = ()>, event: ClusterEvent) {
+        self.events.publish(&object.object_ref(&()), event);
+    }
 }

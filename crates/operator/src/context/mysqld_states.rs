@@ -1,8 +1,9 @@
 //! Tells the resources task whether each Pod's mysqld started. Only the HA task connects to agents.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
+use crate::k8s::lock;
 use crate::model::start_outcome::StartOutcome;
 
 /// The known outcomes by Pod UID.
@@ -12,13 +13,11 @@ pub struct MysqldStates(Mutex<BTreeMap<String, StartOutcome>>);
 impl MysqldStates {
     /// Replaces all outcomes, and returns whether they changed.
     pub fn replace(&self, outcomes: BTreeMap<String, StartOutcome>) -> bool {
-        let mut current = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = lock(&self.0);
         std::mem::replace(&mut *current, outcomes) != *current
     }
 
-    /// Returns the outcome in one Pod.
     pub fn get(&self, pod_uid: &str) -> Option<StartOutcome> {
-        let current = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        current.get(pod_uid).cloned()
+        lock(&self.0).get(pod_uid).cloned()
     }
 }

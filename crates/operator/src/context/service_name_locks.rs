@@ -14,7 +14,6 @@ const LOCK_COUNT: u8 = 32;
 pub struct ServiceNameLocks([Mutex<()>; LOCK_COUNT as usize]);
 
 impl ServiceNameLocks {
-    /// Waits for the lock of the cluster's Service names.
     pub async fn lock(&self, cluster: &ClusterKey) -> MutexGuard<'_, ()> {
         self.0[lock_index(cluster)].lock().await
     }

@@ -18,7 +18,6 @@ const NAME_LENGTH_MAX: usize = 24;
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Shard(String);
 
-/// A shard name cannot be part of an object name.
 #[derive(Debug, thiserror::Error)]
 #[error("a shard name has at most {NAME_LENGTH_MAX} lowercase letters and digits")]
 pub struct InvalidShardName;
@@ -37,15 +36,9 @@ impl FromStr for Shard {
 }
 
 impl Shard {
-    /// The shard that the cluster's label names.
     pub(crate) fn of(cluster: &MySQLCluster) -> Self {
-        Self(
-            cluster
-                .labels()
-                .get(labels::SHARD)
-                .cloned()
-                .unwrap_or_default(),
-        )
+        let label = cluster.labels().get(labels::SHARD);
+        Self(label.cloned().unwrap_or_default())
     }
 
     pub(crate) fn contains(&self, cluster: &MySQLCluster) -> bool {

@@ -1,7 +1,7 @@
 //! Asks the agents what a MySQL upgrade would break. The resources task requests the check and the
 //! HA task sends it. A result expires, because users change their schemas while the upgrade is held.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use dial::DialError;
@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use wire::upgrade_check::{Problem, Request};
 
 use crate::agents::{AgentClient, AgentRequestError};
+use crate::k8s::lock;
 
 /// Shorter than the resources task's resync interval, so that each resync repeats the check.
 const RESULT_LIFETIME_MIN: Duration = Duration::from_secs(30);
@@ -18,7 +19,6 @@ const RESULT_LIFETIME_MIN: Duration = Duration::from_secs(30);
 const LIFETIME_PER_CHECK_DURATION: u32 = 9;
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(5);
 
-/// What to check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct UpgradeCheck {
     pub request: Request,
@@ -63,7 +63,7 @@ impl UpgradeChecks {
     /// Returns the latest result, and requests the check if there is none or it has expired. An
     /// expired objection stands until the next result, but an expired pass does not.
     pub(crate) fn poll(&self, check: UpgradeCheck, now: Instant) -> Option<UpgradeCheckResult> {
-        let mut slot = self.lock();
+        let mut slot = lock(&self.0);
         slot.take_if(|entry| entry.check != check);
         let entry = slot.get_or_insert(Entry {
             check,
@@ -79,14 +79,14 @@ impl UpgradeChecks {
 
     /// Whether the HA task has a check to send.
     pub(crate) fn is_requested(&self) -> bool {
-        let slot = self.lock();
+        let slot = lock(&self.0);
         slot.as_ref()
             .is_some_and(|entry| matches!(entry.phase, Phase::Requested))
     }
 
     /// Returns the check to send, once per request.
     pub(crate) fn take_request(&self, now: Instant) -> Option<UpgradeCheck> {
-        let mut slot = self.lock();
+        let mut slot = lock(&self.0);
         let entry = slot
             .as_mut()
             .filter(|entry| matches!(entry.phase, Phase::Requested))?;
@@ -96,7 +96,7 @@ impl UpgradeChecks {
 
     /// Stores the result unless another check has replaced this one.
     pub(crate) fn record(&self, check: &UpgradeCheck, result: UpgradeCheckResult, now: Instant) {
-        if let Some(entry) = self.lock().as_mut()
+        if let Some(entry) = lock(&self.0).as_mut()
             && entry.check == *check
             && let Phase::Sent { at } = entry.phase
         {
@@ -109,11 +109,7 @@ impl UpgradeChecks {
 
     /// Forgets the check once no upgrade is waiting for it.
     pub(crate) fn clear(&self) {
-        *self.lock() = None;
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Entry>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *lock(&self.0) = None;
     }
 }
 

@@ -59,7 +59,6 @@ impl<S> Layer<S> for FaultInjector {
     }
 }
 
-/// The service produced by the [`FaultInjector`] layer.
 #[derive(Clone)]
 pub struct FaultInjectionService<S> {
     inner: S,

@@ -6,7 +6,7 @@ pub mod layer;
 mod requests;
 
 use std::str::FromStr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -15,6 +15,7 @@ use wire::operator_fault::OPERATOR_FAULT_SECONDS_MAX;
 use wire::{FaultInjection, FaultStatus, OperatorFault};
 
 use crate::k8s::cache::ClusterKey;
+use crate::k8s::lock;
 
 pub(crate) use requests::poll_fault_requests;
 
@@ -82,7 +83,7 @@ impl FaultInjector {
 
     /// Returns the active fault unless it has expired.
     fn active_fault(&self) -> Option<OperatorFault> {
-        let state = self.lock();
+        let state = lock(&self.state);
         let active = state.active.as_ref();
         let unexpired = active.filter(|active| Instant::now() < active.until);
         unexpired.map(|active| active.fault)
@@ -95,7 +96,7 @@ impl FaultInjector {
         requested: Option<FaultInjection<OperatorFault>>,
         blocked_reason: Option<String>,
     ) {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         let is_requested = |id: &str| {
             requested
                 .as_ref()
@@ -126,7 +127,7 @@ impl FaultInjector {
     }
 
     fn status(&self) -> FaultStatus {
-        let state = self.lock();
+        let state = lock(&self.state);
         let active = state.active.iter().map(|active| active.id.clone());
         FaultStatus {
             server: Some(self.process_id.clone()),
@@ -135,10 +136,6 @@ impl FaultInjector {
             self_reverted: Vec::new(),
             blocked_reason: state.blocked_reason.clone(),
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, InjectorState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

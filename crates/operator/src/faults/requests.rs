@@ -95,7 +95,7 @@ fn is_allowed(
     requested: &FaultInjection<OperatorFault>,
 ) -> bool {
     injector.allowed.0.iter().any(|key| {
-        let cluster = context.caches.clusters.get(key, &key.name);
+        let cluster = context.caches.cluster(key);
         cluster.is_some_and(|cluster| cluster.uid().as_ref() == Some(&requested.cluster_uid))
     })
 }
@@ -104,7 +104,7 @@ fn is_allowed(
 /// fault is exempt, because its game day disrupts it on purpose.
 fn fault_blocked_reason(context: &Context, requester_uid: Option<&str>) -> Option<String> {
     let clusters = context.caches.clusters.keys().into_iter().filter(|key| {
-        let cluster = context.caches.clusters.get(key, &key.name);
+        let cluster = context.caches.cluster(key);
         let uid = cluster.and_then(|cluster| cluster.uid());
         requester_uid.is_none() || uid.as_deref() != requester_uid
     });

@@ -5,7 +5,7 @@
 //! check apply after the wait.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use http::Request;
@@ -14,6 +14,8 @@ use kube::client::Body;
 use prometheus_client::metrics::gauge::Gauge;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
+
+use crate::k8s::lock;
 
 /// How long after a failover's request other work is limited to one request at a time. This spans
 /// the agent commands between two of its requests.
@@ -147,7 +149,7 @@ impl SharedQueue {
     }
 
     fn lock(&self) -> MutexGuard<'_, Queue> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 
     async fn acquire(&self, priority: &PriorityHandle) -> Permit {

@@ -13,7 +13,6 @@ pub(crate) const ADMISSION_MANAGER: &str = "a mutating admission webhook or poli
 pub(crate) struct ConflictingField {
     /// The field path, such as `.spec.type`.
     pub field: String,
-    /// The other manager.
     pub manager: String,
 }
 
@@ -36,22 +35,13 @@ pub(crate) struct ApplyConflict {
 }
 
 impl ApplyConflict {
-    /// Describes the conflict in one sentence.
     pub(crate) fn message(&self) -> String {
         let resolution = match self.decision {
             ConflictPolicy::Take => "took over ownership and applied its own values",
             ConflictPolicy::Yield => "did not apply its own values",
         };
-        let fields = join_sorted_unique(
-            self.fields
-                .iter()
-                .map(|conflicting| conflicting.field.as_str()),
-        );
-        let managers = join_sorted_unique(
-            self.fields
-                .iter()
-                .map(|conflicting| conflicting.manager.as_str()),
-        );
+        let fields = join_sorted_unique(self.fields.iter().map(|it| it.field.as_str()));
+        let managers = join_sorted_unique(self.fields.iter().map(|it| it.manager.as_str()));
         let kind = self.kind;
         let name = &self.name;
         format!(

@@ -1,5 +1,6 @@
 //! Determines which cluster a Kubernetes object belongs to.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::ResourceExt;
 
 /// Whether the object has an owner reference with this UID.
@@ -16,8 +17,20 @@ pub(crate) fn is_created_by<K: ResourceExt>(object: &K, uid: &str) -> bool {
 
 /// Returns the cluster UID label of an object that has no controller.
 pub(crate) fn orphan_cluster_uid<K: ResourceExt>(object: &K) -> Option<&str> {
+    let cluster_uid = object.labels().get(manifests::labels::CLUSTER_UID)?;
+    controller(object).is_none().then_some(cluster_uid)
+}
+
+pub(crate) fn controller<K: ResourceExt>(object: &K) -> Option<&OwnerReference> {
     let mut owners = object.owner_references().iter();
-    let is_owned = owners.any(|owner| owner.controller == Some(true));
-    let cluster_uid = object.labels().get(manifests::labels::CLUSTER_UID);
-    cluster_uid.filter(|_| !is_owned).map(String::as_str)
+    owners.find(|owner| owner.controller == Some(true))
+}
+
+/// Whether this cluster, the first of `uids`, controls the Secret, or one of `uids` left it without
+/// a controller. Any other Secret has a key known to a third party, or serves another purpose.
+pub(crate) fn is_trusted<K: ResourceExt>(secret: &K, uids: &[&str]) -> bool {
+    match controller(secret) {
+        Some(owner) => uids.first() == Some(&owner.uid.as_str()),
+        None => orphan_cluster_uid(secret).is_some_and(|uid| uids.contains(&uid)),
+    }
 }

@@ -4,7 +4,7 @@
 //! limit before writing. Counts are kept in memory and start from zero on a new leader.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use kube::{Resource, ResourceExt};
@@ -13,6 +13,8 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::ConstGauge;
 use tokio::time::Instant;
+
+use crate::k8s::lock;
 
 /// The sliding window for all limits.
 const RATE_LIMIT_WINDOW: Duration = Duration::from_mins(1);
@@ -47,7 +49,6 @@ impl ObjectPath {
         }
     }
 
-    /// Returns the maximum number of writes per window.
     fn write_limit(&self) -> usize {
         match self.resource.as_str() {
             "pods" | "persistentvolumeclaims" | "endpointslices" => ROUTING_WRITE_LIMIT,
@@ -63,7 +64,7 @@ pub struct WriteRateLimiter(Arc<Mutex<BTreeMap<ObjectPath, VecDeque<Instant>>>>)
 
 impl WriteRateLimiter {
     pub fn record_write(&self, object: ObjectPath, now: Instant) {
-        let mut all = self.lock();
+        let mut all = lock(&self.0);
         let written = all.entry(object).or_default();
         evict_expired(written, now);
         written.push_back(now);
@@ -80,7 +81,7 @@ impl WriteRateLimiter {
     }
 
     fn delay_for_limit(&self, object: &ObjectPath, limit: usize, now: Instant) -> Option<Duration> {
-        let mut all = self.lock();
+        let mut all = lock(&self.0);
         let written = all.get_mut(object)?;
         evict_expired(written, now);
         let oldest_counted = written.len().checked_sub(limit)?;
@@ -95,7 +96,7 @@ impl WriteRateLimiter {
             resource: String::new(),
             name: String::new(),
         };
-        let mut all = self.lock();
+        let mut all = lock(&self.0);
         let in_namespace = all
             .range_mut(first..)
             .take_while(|(object, _)| object.namespace == namespace);
@@ -109,7 +110,7 @@ impl WriteRateLimiter {
 
     /// Returns the write counts within the window and evicts objects that have none.
     pub(crate) fn recent_counts(&self, now: Instant) -> Vec<(ObjectPath, usize)> {
-        let mut all = self.lock();
+        let mut all = lock(&self.0);
         all.retain(|_, written| {
             evict_expired(written, now);
             !written.is_empty()
@@ -118,10 +119,6 @@ impl WriteRateLimiter {
             .iter()
             .map(|(object, written)| (object.clone(), written.len()));
         counts.collect()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<ObjectPath, VecDeque<Instant>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

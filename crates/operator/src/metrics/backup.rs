@@ -77,22 +77,18 @@ pub(crate) struct BackupMetrics {
 }
 
 impl BackupMetrics {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(registry: &mut Registry) -> Self {
         Self {
-            gauges: std::array::from_fn(|_| Family::default()),
-            condition: PerClusterFamily::new(
-                "backup_condition",
-                "1 if a backup or restore condition is True, 0 if it is False",
-                Gauge::default,
+            gauges: GAUGES.map(|(name, help)| super::register(registry, name, help)),
+            condition: super::register_collector(
+                registry,
+                PerClusterFamily::new(
+                    "backup_condition",
+                    "1 if a backup or restore condition is True, 0 if it is False",
+                    Gauge::default,
+                ),
             ),
         }
-    }
-
-    pub(super) fn register(&self, registry: &mut Registry) {
-        for ((name, help), gauge) in GAUGES.into_iter().zip(&self.gauges) {
-            registry.register(name, help, gauge.clone());
-        }
-        registry.register_collector(Box::new(self.condition.clone()));
     }
 
     /// Replaces all series of a cluster.

@@ -8,7 +8,6 @@ pub struct ClusterLabels {
     pub cluster: String,
 }
 
-/// Identifies a condition and one of its statuses.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, EncodeLabelSet)]
 pub struct ConditionLabels {
     /// `Ready`, `Available`, …
@@ -23,7 +22,6 @@ pub struct InstanceLabels {
     pub instance: String,
 }
 
-/// Identifies an instance and its role.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, EncodeLabelSet)]
 pub struct RoleLabels {
     /// `<cluster>-<ordinal>`.
@@ -64,7 +62,6 @@ pub struct RefusalLabels {
     pub gate: &'static str,
 }
 
-/// A write to the API server.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct WriteLabels {
     /// HTTP method.
@@ -87,22 +84,17 @@ pub struct CommandOutcomeLabels {
     pub outcome: &'static str,
 }
 
-/// Labels for the error counter.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ErrorLabels {
     /// `lead`, `clustering`, `act` or `resources`.
     pub step: &'static str,
-    /// The kind of error.
     pub reason: &'static str,
 }
 
-/// Labels for a field ownership conflict.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ConflictLabels {
     pub kind: &'static str,
-    /// The path of the conflicting field.
     pub field: String,
-    /// The other manager.
     pub manager: String,
     /// `taken` or `left`.
     pub decision: &'static str,

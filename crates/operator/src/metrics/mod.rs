@@ -13,11 +13,12 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use manifests::ConflictPolicy;
+use prometheus_client::collector::Collector;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
-use prometheus_client::registry::{Registry, Unit};
+use prometheus_client::registry::{Metric, Registry, Unit};
 
 use crate::k8s::write_limits::WriteRateLimiter;
 use backup::BackupMetrics;
@@ -86,7 +87,6 @@ const STEP_BUCKETS: [f64; 12] = [
 ];
 
 impl Metrics {
-    /// Counts a field ownership conflict.
     pub(crate) fn count_field_conflict(
         &self,
         kind: &'static str,
@@ -112,245 +112,178 @@ impl Metrics {
         self.errors.get_or_create(&labels).inc();
     }
 
-    /// Creates and registers all metrics.
     pub fn new() -> Arc<Self> {
-        let mut metrics = Self::unregistered();
-        metrics.register_cluster_metrics();
-        metrics.register_transition_metrics();
-        metrics.register_operator_metrics();
-        metrics.register_collectors();
-        metrics.backup.register(&mut metrics.registry);
-        Arc::new(metrics)
+        let mut registry = Registry::with_prefix("katazuke");
+        let r = &mut registry;
+        // A scrape lists the metrics in this order.
+        Arc::new(Self {
+            epoch: register(
+                r,
+                "cluster_epoch",
+                "Current epoch, which increases with every change of primary",
+            ),
+            instances_ready: register(
+                r,
+                "cluster_instances_ready",
+                "Number of verified instances that serve traffic",
+            ),
+            surplus_instances: register(
+                r,
+                "cluster_instances_leaving",
+                "Number of instances awaiting removal by a scale-down",
+            ),
+            ackers: register(
+                r,
+                "cluster_ackers",
+                "Number of semi-sync replicas in the HA record",
+            ),
+            acknowledgements: register(
+                r,
+                "cluster_acknowledgements",
+                "Required replica acknowledgements per commit",
+            ),
+            settings_drifted: register(
+                r,
+                "cluster_settings_drifted",
+                "Number of enforced MySQL variables that were changed at run time",
+            ),
+            unused_pvcs: register(
+                r,
+                "cluster_volumes_left",
+                "Number of unused PVCs, as listed in status.retainedVolumes",
+            ),
+            ca_expiry: register(
+                r,
+                "cluster_authority_expiry_time_seconds",
+                "Expiry of the cluster CA, as Unix time",
+            ),
+            ackers_removed: register(
+                r,
+                "cluster_ackers_removed",
+                "HA record updates that reduced the number of semi-sync replicas under the same primary",
+            ),
+            failovers: register(r, "cluster_failovers", "Completed failovers"),
+            switchovers: register(r, "cluster_switchovers", "Completed switchovers"),
+            write_gap: register_seconds(
+                r,
+                "cluster_write_gap",
+                "Write downtime during a failover or switchover",
+                Family::new_with_constructor(|| Histogram::new(WRITE_GAP_BUCKETS)),
+            ),
+            write_gap_last: register_seconds(
+                r,
+                "cluster_write_gap_last",
+                "Write downtime during the most recent failover or switchover",
+                Family::default(),
+            ),
+            api_writes: register(r, "api_writes", "Writes to the API server"),
+            field_conflicts: register(
+                r,
+                "field_conflicts",
+                "Ownership conflicts with other field managers, by resolution",
+            ),
+            pass_duration: register_seconds(
+                r,
+                "pass_duration",
+                "Duration of an HA reconciliation pass for one cluster",
+                Histogram::new(LATENCY_BUCKETS),
+            ),
+            reconcile_duration: register_seconds(
+                r,
+                "reconcile_duration",
+                "Duration of a reconciliation of owned objects",
+                Histogram::new(LATENCY_BUCKETS),
+            ),
+            command_duration: register_seconds(
+                r,
+                "order_duration",
+                "Time from sending an agent command to its reply",
+                Family::new_with_constructor(|| Histogram::new(LATENCY_BUCKETS)),
+            ),
+            commands: register(r, "orders", "Agent commands by outcome"),
+            errors: register(r, "errors", "Operator errors by step and reason"),
+            panics: register(r, "panics", "Cluster tasks restarted after a panic"),
+            leading: register(r, "leading", "1 while this operator Pod is the leader"),
+            fault_injected: register(
+                r,
+                "broken_on_purpose",
+                "1 while a game day injects a fault into this operator Pod",
+            ),
+            agents_connected: register(
+                r,
+                "agents_connected",
+                "Number of agents with a connected watch stream",
+            ),
+            api_requests_waiting: register(
+                r,
+                "api_requests_waiting",
+                "Number of Kubernetes API requests that wait for the request budget",
+            ),
+            shard_leading: register(
+                r,
+                "shard_leading",
+                "Whether this process is the leader of a named shard",
+            ),
+            inactive_shards: register(
+                r,
+                "inactive_shards",
+                "Number of named shards that have clusters but no leader",
+            ),
+            situations: register_collector(r, SituationMetrics::default()),
+            condition: register_collector(
+                r,
+                PerClusterFamily::new(
+                    "cluster_condition",
+                    "1 for the current status of a MySQLCluster condition, 0 for the other two",
+                    Gauge::default,
+                ),
+            ),
+            role: register_collector(
+                r,
+                PerClusterFamily::new(
+                    "cluster_role",
+                    "1 for the verified role of an instance",
+                    Gauge::default,
+                ),
+            ),
+            errant_transactions: register_collector(
+                r,
+                PerClusterFamily::new(
+                    "cluster_errant_transactions",
+                    "Number of transactions that an instance has and the primary lacks",
+                    Gauge::default,
+                ),
+            ),
+            step_duration: register_collector(
+                r,
+                PerClusterFamily::new(
+                    "cluster_step_duration_seconds",
+                    "Duration of each step of a failover, switchover or semi-sync reconfiguration",
+                    || Histogram::new(STEP_BUCKETS),
+                ),
+            ),
+            certificate_expiry: register_collector(
+                r,
+                PerClusterFamily::new(
+                    "cluster_certificate_expiry_time_seconds",
+                    "Expiry of the certificate in an instance's Secret, as Unix time",
+                    Gauge::default,
+                ),
+            ),
+            refusals: register_collector(
+                r,
+                PerClusterFamily::new(
+                    "cluster_refusals",
+                    "Rejected agent commands and annotations, by name (act) and failed check (gate)",
+                    Counter::default,
+                ),
+            ),
+            writes: register_collector(r, WriteRateLimiter::default()),
+            backup: BackupMetrics::new(r),
+            registry,
+        })
     }
 
-    fn unregistered() -> Self {
-        Self {
-            registry: Registry::with_prefix("katazuke"),
-            situations: SituationMetrics::default(),
-            condition: PerClusterFamily::new(
-                "cluster_condition",
-                "1 for the current status of a MySQLCluster condition, 0 for the other two",
-                Gauge::default,
-            ),
-            role: PerClusterFamily::new(
-                "cluster_role",
-                "1 for the verified role of an instance",
-                Gauge::default,
-            ),
-            errant_transactions: PerClusterFamily::new(
-                "cluster_errant_transactions",
-                "Number of transactions that an instance has and the primary lacks",
-                Gauge::default,
-            ),
-            epoch: Family::default(),
-            instances_ready: Family::default(),
-            ackers: Family::default(),
-            acknowledgements: Family::default(),
-            settings_drifted: Family::default(),
-            surplus_instances: Family::default(),
-            unused_pvcs: Family::default(),
-            ackers_removed: Family::default(),
-            failovers: Family::default(),
-            switchovers: Family::default(),
-            write_gap: Family::new_with_constructor(|| Histogram::new(WRITE_GAP_BUCKETS)),
-            write_gap_last: Family::default(),
-            step_duration: PerClusterFamily::new(
-                "cluster_step_duration_seconds",
-                "Duration of each step of a failover, switchover or semi-sync reconfiguration",
-                || Histogram::new(STEP_BUCKETS),
-            ),
-            ca_expiry: Family::default(),
-            certificate_expiry: PerClusterFamily::new(
-                "cluster_certificate_expiry_time_seconds",
-                "Expiry of the certificate in an instance's Secret, as Unix time",
-                Gauge::default,
-            ),
-            backup: BackupMetrics::new(),
-            field_conflicts: Family::default(),
-            writes: WriteRateLimiter::default(),
-            api_writes: Family::default(),
-            pass_duration: Histogram::new(LATENCY_BUCKETS),
-            reconcile_duration: Histogram::new(LATENCY_BUCKETS),
-            command_duration: Family::new_with_constructor(|| Histogram::new(LATENCY_BUCKETS)),
-            commands: Family::default(),
-            refusals: PerClusterFamily::new(
-                "cluster_refusals",
-                "Rejected agent commands and annotations, by name (act) and failed check (gate)",
-                Counter::default,
-            ),
-            errors: Family::default(),
-            panics: Counter::default(),
-            leading: Gauge::default(),
-            fault_injected: Gauge::default(),
-            agents_connected: Gauge::default(),
-            api_requests_waiting: Gauge::default(),
-            shard_leading: Gauge::default(),
-            inactive_shards: Gauge::default(),
-        }
-    }
-
-    fn register_cluster_metrics(&mut self) {
-        let r = &mut self.registry;
-        r.register(
-            "cluster_epoch",
-            "Current epoch, which increases with every change of primary",
-            self.epoch.clone(),
-        );
-        r.register(
-            "cluster_instances_ready",
-            "Number of verified instances that serve traffic",
-            self.instances_ready.clone(),
-        );
-        r.register(
-            "cluster_instances_leaving",
-            "Number of instances awaiting removal by a scale-down",
-            self.surplus_instances.clone(),
-        );
-        r.register(
-            "cluster_ackers",
-            "Number of semi-sync replicas in the HA record",
-            self.ackers.clone(),
-        );
-        r.register(
-            "cluster_acknowledgements",
-            "Required replica acknowledgements per commit",
-            self.acknowledgements.clone(),
-        );
-        r.register(
-            "cluster_settings_drifted",
-            "Number of enforced MySQL variables that were changed at run time",
-            self.settings_drifted.clone(),
-        );
-        r.register(
-            "cluster_volumes_left",
-            "Number of unused PVCs, as listed in status.retainedVolumes",
-            self.unused_pvcs.clone(),
-        );
-        r.register(
-            "cluster_authority_expiry_time_seconds",
-            "Expiry of the cluster CA, as Unix time",
-            self.ca_expiry.clone(),
-        );
-    }
-
-    fn register_transition_metrics(&mut self) {
-        let r = &mut self.registry;
-        r.register(
-            "cluster_ackers_removed",
-            "HA record updates that reduced the number of semi-sync replicas under the same primary",
-            self.ackers_removed.clone(),
-        );
-        r.register(
-            "cluster_failovers",
-            "Completed failovers",
-            self.failovers.clone(),
-        );
-        r.register(
-            "cluster_switchovers",
-            "Completed switchovers",
-            self.switchovers.clone(),
-        );
-        r.register_with_unit(
-            "cluster_write_gap",
-            "Write downtime during a failover or switchover",
-            Unit::Seconds,
-            self.write_gap.clone(),
-        );
-        r.register_with_unit(
-            "cluster_write_gap_last",
-            "Write downtime during the most recent failover or switchover",
-            Unit::Seconds,
-            self.write_gap_last.clone(),
-        );
-    }
-
-    /// Registers the collectors, which encode their own names and help texts.
-    fn register_collectors(&mut self) {
-        let r = &mut self.registry;
-        r.register_collector(Box::new(self.situations.clone()));
-        r.register_collector(Box::new(self.condition.clone()));
-        r.register_collector(Box::new(self.role.clone()));
-        r.register_collector(Box::new(self.errant_transactions.clone()));
-        r.register_collector(Box::new(self.step_duration.clone()));
-        r.register_collector(Box::new(self.certificate_expiry.clone()));
-        r.register_collector(Box::new(self.refusals.clone()));
-        r.register_collector(Box::new(self.writes.clone()));
-    }
-
-    fn register_operator_metrics(&mut self) {
-        let r = &mut self.registry;
-        r.register(
-            "api_writes",
-            "Writes to the API server",
-            self.api_writes.clone(),
-        );
-        r.register(
-            "field_conflicts",
-            "Ownership conflicts with other field managers, by resolution",
-            self.field_conflicts.clone(),
-        );
-        r.register_with_unit(
-            "pass_duration",
-            "Duration of an HA reconciliation pass for one cluster",
-            Unit::Seconds,
-            self.pass_duration.clone(),
-        );
-        r.register_with_unit(
-            "reconcile_duration",
-            "Duration of a reconciliation of owned objects",
-            Unit::Seconds,
-            self.reconcile_duration.clone(),
-        );
-        r.register_with_unit(
-            "order_duration",
-            "Time from sending an agent command to its reply",
-            Unit::Seconds,
-            self.command_duration.clone(),
-        );
-        r.register("orders", "Agent commands by outcome", self.commands.clone());
-        r.register(
-            "errors",
-            "Operator errors by step and reason",
-            self.errors.clone(),
-        );
-        r.register(
-            "panics",
-            "Cluster tasks restarted after a panic",
-            self.panics.clone(),
-        );
-        r.register(
-            "leading",
-            "1 while this operator Pod is the leader",
-            self.leading.clone(),
-        );
-        r.register(
-            "broken_on_purpose",
-            "1 while a game day injects a fault into this operator Pod",
-            self.fault_injected.clone(),
-        );
-        r.register(
-            "agents_connected",
-            "Number of agents with a connected watch stream",
-            self.agents_connected.clone(),
-        );
-        r.register(
-            "api_requests_waiting",
-            "Number of Kubernetes API requests that wait for the request budget",
-            self.api_requests_waiting.clone(),
-        );
-        r.register(
-            "shard_leading",
-            "Whether this process is the leader of a named shard",
-            self.shard_leading.clone(),
-        );
-        r.register(
-            "inactive_shards",
-            "Number of named shards that have clusters but no leader",
-            self.inactive_shards.clone(),
-        );
-    }
-
-    /// Encodes the metrics in the OpenMetrics text format.
     pub fn encode(&self) -> String {
         let mut text = String::new();
         match prometheus_client::encoding::text::encode(&mut text, &self.registry) {
@@ -427,6 +360,28 @@ impl Metrics {
             counter.remove(cluster);
         }
     }
+}
+
+fn register<M: Metric + Clone + Default>(registry: &mut Registry, name: &str, help: &str) -> M {
+    let metric = M::default();
+    registry.register(name, help, metric.clone());
+    metric
+}
+
+fn register_seconds<M: Metric + Clone>(
+    registry: &mut Registry,
+    name: &str,
+    help: &str,
+    metric: M,
+) -> M {
+    registry.register_with_unit(name, help, Unit::Seconds, metric.clone());
+    metric
+}
+
+/// A collector encodes its own names and help texts.
+fn register_collector<C: Collector + Clone>(registry: &mut Registry, collector: C) -> C {
+    registry.register_collector(Box::new(collector.clone()));
+    collector
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Error;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use katazuke_core::Situation;
@@ -18,6 +18,7 @@ use tokio::time::Instant;
 
 use super::ClusterLabels;
 use super::per_cluster::CombinedLabels;
+use crate::k8s::lock;
 
 /// Situation metrics for all clusters. Cheap to clone.
 #[derive(Debug, Clone, Default)]
@@ -40,7 +41,7 @@ struct SituationTotals {
 impl SituationMetrics {
     /// Records the cluster's current situation, which may be unchanged.
     pub fn record_situation(&self, cluster: &ClusterLabels, situation: Situation, at: Instant) {
-        let mut all = self.lock();
+        let mut all = lock(&self.0);
         let history = all
             .entry(cluster.clone())
             .or_insert_with(|| SituationHistory {
@@ -56,11 +57,7 @@ impl SituationMetrics {
     }
 
     pub(super) fn remove_cluster(&self, cluster: &ClusterLabels) {
-        self.lock().remove(cluster);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<ClusterLabels, SituationHistory>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0).remove(cluster);
     }
 }
 
@@ -76,7 +73,7 @@ impl SituationHistory {
 
 impl Collector for SituationMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), Error> {
-        let all = self.lock();
+        let all = lock(&self.0);
         let at = Instant::now();
         let help = "1 for the current situation (phase) of a cluster";
         let mut family =
@@ -136,7 +133,7 @@ mod tests {
                 start + Duration::from_millis(milliseconds),
             );
         }
-        let all = situations.lock();
+        let all = lock(&situations.0);
         let totals = all[&shop].totals_at(start + Duration::from_secs(15));
         let actual: Vec<_> = totals
             .iter()

@@ -9,6 +9,8 @@ use katazuke_core::observed::{AdoptionFacts, IgnoredAdoption};
 use kube::ResourceExt;
 use manifests::{labels, names};
 
+use crate::model::record::stored_ha_record;
+
 /// The annotation's value, if it is set.
 fn parse_annotation(cluster: &MySQLCluster) -> Option<Result<&str, IgnoredAdoption>> {
     let value = cluster.annotations().get(labels::ADOPT_VOLUMES)?.trim();
@@ -28,8 +30,7 @@ fn annotated_uid(cluster: &MySQLCluster) -> Option<&str> {
 }
 
 fn ha_record(cluster: &MySQLCluster) -> Option<&HaRecord> {
-    let record = cluster.status.as_ref()?.ha.as_ref();
-    record.filter(|record| record.version > 0)
+    stored_ha_record(cluster).filter(|record| record.version > 0)
 }
 
 /// The UID in `spec.adopt`. A restored spec may still name the cluster before the last one, so the

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::{ContainerState, ContainerStatus, PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
 
+use crate::model::pvc_usage::mounted_pvc_names;
+
 /// Event messages by the UID of the involved object.
 pub(crate) type EventMessages = BTreeMap<String, String>;
 
@@ -13,7 +15,6 @@ const TRANSIENT_WAITING_REASONS: [&str; 2] = ["ContainerCreating", "PodInitializ
 /// The reason used when a Pod is stuck but only events, not its status, show the cause.
 pub(crate) const NOT_STARTED_REASON: &str = "NotBegun";
 
-/// The reason why a Pod is not running.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PodDiagnosis {
     /// A Kubernetes reason such as `ImagePullBackOff` or `Unschedulable`.
@@ -69,13 +70,7 @@ fn unbound_pvcs<'a>(
     pvcs: impl Iterator<Item = &'a PersistentVolumeClaim>,
     event_messages: &EventMessages,
 ) -> Vec<UnboundPvc> {
-    let volumes = pod
-        .spec
-        .iter()
-        .flat_map(|spec| spec.volumes.iter().flatten());
-    let used: Vec<&str> = volumes
-        .filter_map(|volume| Some(volume.persistent_volume_claim.as_ref()?.claim_name.as_str()))
-        .collect();
+    let used: Vec<&str> = mounted_pvc_names(pod).collect();
     let pending = |pvc: &&PersistentVolumeClaim| {
         let phase = pvc.status.as_ref().and_then(|s| s.phase.as_deref());
         phase != Some("Bound") && used.contains(&pvc.name_any().as_str())

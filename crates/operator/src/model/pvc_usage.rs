@@ -40,12 +40,10 @@ pub(crate) fn has_retention_annotation(pvc: &PersistentVolumeClaim) -> bool {
     keys.any(|key| pvc.annotations().contains_key(key))
 }
 
-/// Whether the Pod mounts the named PVC.
 pub(crate) fn mounts_pvc(pod: &Pod, pvc: &str) -> bool {
     mounted_pvc_names(pod).any(|name| name == pvc)
 }
 
-/// Returns the names of the PVCs that a Pod mounts.
 pub(crate) fn mounted_pvc_names(pod: &Pod) -> impl Iterator<Item = &str> {
     let volumes = pod
         .spec

@@ -2,12 +2,14 @@
 //!
 //! An invalid record is an error. Treating it as empty would imply that the cluster has no data.
 
+use std::fmt::Display;
+use std::str::FromStr;
+
 use api::{
     BootstrapRecord, FormerPrimaryRecord, HaRecord, MySQLCluster, PendingDeletionRecord,
     PrimaryRecord, SemiSyncReplicaRecord, TransitionKind, TransitionRecord, TransitionStep,
     VolumeRecord,
 };
-use gtid::{GtidSet, Uuid};
 use katazuke_core::record::{
     Bootstrap, DurabilityLevel, FormerPrimary, Member, Ordinal, PendingPvcDeletion, Record,
     Transition, TransitionPhase, TransitionType, VolumeGeneration,
@@ -18,19 +20,17 @@ use katazuke_core::{Epoch, Version};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("failed to parse status.ha.{field}: {why}")]
 pub struct RecordParseError {
-    /// The field's path below `status.ha`.
+    /// The path below `status.ha`.
     pub field: &'static str,
     pub why: String,
 }
 
-/// Parses the HA record from a cluster's status.
 pub fn read_ha_record(cluster: &MySQLCluster) -> Result<Record, RecordParseError> {
-    from_status(
-        cluster
-            .status
-            .as_ref()
-            .and_then(|status| status.ha.as_ref()),
-    )
+    from_status(stored_ha_record(cluster))
+}
+
+pub(crate) fn stored_ha_record(cluster: &MySQLCluster) -> Option<&HaRecord> {
+    cluster.status.as_ref()?.ha.as_ref()
 }
 
 /// Parses `status.ha`. A missing field yields the empty record.
@@ -69,7 +69,7 @@ pub(crate) fn from_status(stored: Option<&HaRecord>) -> Result<Record, RecordPar
             .iter()
             .map(acker_from_api)
             .collect::<Result<_, _>>()?,
-        watermark: parse_gtid_set("watermark", watermark)?,
+        watermark: parse_field("watermark", watermark)?,
         transition: transition.as_ref().map(transition_from_api),
         deposed: deposed
             .iter()
@@ -102,7 +102,6 @@ pub(crate) fn from_status(stored: Option<&HaRecord>) -> Result<Record, RecordPar
     })
 }
 
-/// Converts a record to its `status.ha` form.
 pub(crate) fn to_status(record: &Record) -> HaRecord {
     let Record {
         version,
@@ -198,7 +197,6 @@ fn pending_deletion_to_api(pending: &PendingPvcDeletion) -> PendingDeletionRecor
     }
 }
 
-/// Converts the durability level from its API type.
 pub(crate) fn durability_from_api(level: api::DurabilityLevel) -> DurabilityLevel {
     match level {
         api::DurabilityLevel::Received => DurabilityLevel::Received,
@@ -206,7 +204,6 @@ pub(crate) fn durability_from_api(level: api::DurabilityLevel) -> DurabilityLeve
     }
 }
 
-/// Converts the durability level from its wire type.
 pub(crate) fn durability_from_wire(level: wire::DurabilityLevel) -> DurabilityLevel {
     match level {
         wire::DurabilityLevel::Received => DurabilityLevel::Received,
@@ -221,14 +218,10 @@ fn durability_to_api(level: DurabilityLevel) -> api::DurabilityLevel {
     }
 }
 
-fn parse_uuid(field: &'static str, text: &str) -> Result<Uuid, RecordParseError> {
-    text.parse().map_err(|error| RecordParseError {
-        field,
-        why: format!("{text:?}: {error}"),
-    })
-}
-
-fn parse_gtid_set(field: &'static str, text: &str) -> Result<GtidSet, RecordParseError> {
+fn parse_field<T: FromStr<Err: Display>>(
+    field: &'static str,
+    text: &str,
+) -> Result<T, RecordParseError> {
     text.parse().map_err(|error| RecordParseError {
         field,
         why: format!("{text:?}: {error}"),
@@ -243,7 +236,7 @@ fn primary_from_api(stored: &PrimaryRecord) -> Result<Member, RecordParseError> 
     } = stored;
     Ok(Member {
         ordinal: Ordinal(*ordinal),
-        uuid: parse_uuid("primary.uuid", text)?,
+        uuid: parse_field("primary.uuid", text)?,
         incarnation: incarnation.clone(),
     })
 }
@@ -256,7 +249,7 @@ fn acker_from_api(stored: &SemiSyncReplicaRecord) -> Result<Member, RecordParseE
     } = stored;
     Ok(Member {
         ordinal: Ordinal(*ordinal),
-        uuid: parse_uuid("ackers.uuid", text)?,
+        uuid: parse_field("ackers.uuid", text)?,
         incarnation: incarnation.clone(),
     })
 }
@@ -346,9 +339,9 @@ fn former_primary_from_api(
         why,
     } = stored;
     Ok(FormerPrimary {
-        uuid: parse_uuid("deposed.uuid", text)?,
+        uuid: parse_field("deposed.uuid", text)?,
         epoch: Epoch(*epoch),
-        kept: parse_gtid_set("deposed.kept", kept)?,
+        kept: parse_field("deposed.kept", kept)?,
         strict: *strict,
         unasked: *unasked,
         why: why.clone(),
@@ -376,11 +369,7 @@ fn former_primary_to_api(former_primary: &FormerPrimary) -> FormerPrimaryRecord 
 
 /// Whether the cluster has ever had a primary.
 pub(crate) fn is_bootstrapped(cluster: &MySQLCluster) -> bool {
-    let ha = cluster
-        .status
-        .as_ref()
-        .and_then(|status| status.ha.as_ref());
-    ha.is_some_and(|ha| ha.primary.is_some())
+    stored_ha_record(cluster).is_some_and(|ha| ha.primary.is_some())
 }
 
 #[cfg(test)]

@@ -5,10 +5,8 @@ use wire::{AgentState, MysqldState};
 /// Leaves the agent time to retry with the last working my.cnf.
 const FAILED_STARTS_MAX: u32 = 3;
 
-/// The outcome of starting mysqld.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StartOutcome {
-    /// mysqld responds.
     Running {
         version: String,
         /// The agent had to fall back to the last working my.cnf.

@@ -50,17 +50,10 @@ impl ValidatedSpec {
         self
     }
 
-    /// The spec from which objects are built.
-    pub(crate) fn cluster(&self) -> &ValidatedCluster {
-        &self.cluster
-    }
-
-    /// Builds the PVC of an instance.
     pub fn pvc(&self, ordinal: Ordinal, generation: u32) -> PersistentVolumeClaim {
         manifests::persistent_volume_claim(&self.cluster, instance_identity(ordinal, generation))
     }
 
-    /// Builds the Pod of an instance.
     pub fn pod(&self, ordinal: Ordinal, generation: u32) -> Pod {
         let instance = instance_identity(ordinal, generation);
         manifests::pod(&self.cluster, instance, &self.agent_image)

@@ -54,7 +54,6 @@ impl InstanceName<'_> {
     }
 }
 
-/// A failure to issue or parse a certificate.
 #[derive(Debug, thiserror::Error)]
 pub enum PkiError {
     #[error("failed to generate {subject}: {source}")]
@@ -69,7 +68,6 @@ pub enum PkiError {
     },
 }
 
-/// Generates a self-signed CA.
 pub fn generate_ca(cluster: &str, now: OffsetDateTime) -> Result<CertificateAndKey, PkiError> {
     let to_error = |source| PkiError::Generate {
         subject: "the certificate authority",
@@ -114,7 +112,6 @@ pub fn issue_instance_certificate(
     sign(ca, params, to_error)
 }
 
-/// Issues the operator's client certificate.
 pub fn issue_operator_certificate(
     ca: &CertificateAndKey,
     now: OffsetDateTime,
@@ -132,7 +129,6 @@ pub fn issue_operator_certificate(
     )
 }
 
-/// Issues the game day controller's client certificate.
 pub fn issue_game_day_certificate(
     ca: &CertificateAndKey,
     now: OffsetDateTime,
@@ -212,7 +208,6 @@ pub fn can_sign(ca: &CertificateAndKey) -> bool {
     key.is_ok_and(|key| Issuer::from_ca_cert_pem(&ca.certificate, key).is_ok())
 }
 
-/// Why a stored certificate must be reissued.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RenewalReason {
     /// The certificate, key or CA certificate is missing.

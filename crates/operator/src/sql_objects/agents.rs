@@ -38,7 +38,7 @@ impl<'a> AgentConnections<'a> {
 
     /// The primary in the cluster's status. Its agent checks whether it is writable.
     pub(super) fn primary(&self) -> Result<String, Problem> {
-        let cluster = self.context.caches.clusters.get(self.key, &self.key.name);
+        let cluster = self.context.caches.cluster(self.key);
         let primary = cluster.and_then(|cluster| cluster.status.as_ref()?.primary.clone());
         let cluster = &self.key.name;
         primary.ok_or_else(|| Problem::postponed(&format!("MySQLCluster {cluster} has no primary")))
@@ -103,7 +103,7 @@ impl<'a> AgentConnections<'a> {
         resource: &K,
         operation: Operation,
     ) -> Result<Response, Problem> {
-        let cluster = self.context.caches.clusters.get(self.key, &self.key.name);
+        let cluster = self.context.caches.cluster(self.key);
         let request = Request {
             cluster_uid: cluster.and_then(|it| it.uid()).unwrap_or_default(),
             owner: resource.uid().unwrap_or_default(),

@@ -51,7 +51,7 @@ impl SqlObjectController {
         let shard = &self.context.shard;
         let has_resources = !caches.databases.for_cluster(key).is_empty()
             || !caches.users.for_cluster(key).is_empty();
-        let cluster = caches.clusters.get(key, &key.name);
+        let cluster = caches.cluster(key);
         let is_in_shard = cluster.map_or(shard.is_default(), |it| shard.contains(&it));
         if !(has_resources && is_in_shard) {
             self.tasks.remove(key);

@@ -8,7 +8,6 @@ use kube::ResourceExt;
 use super::readiness::{Problem, Reason};
 use super::resource::SqlResource;
 
-/// The state of the cluster that a resource names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ClusterState {
     /// It does not exist or is being deleted.
@@ -29,7 +28,6 @@ impl ClusterState {
     }
 }
 
-/// One step for one resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Step {
     /// The resource is being deleted and has no finalizer of this controller.

@@ -4,13 +4,11 @@ use std::time::Duration;
 
 use api::MySQLCluster;
 use jiff::Timestamp;
-use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::ConfigMap;
-use kube::api::{ObjectMeta, Patch, PatchParams, PostParams};
-use kube::{Api, Resource, ResourceExt};
+use kube::api::{ObjectMeta, Patch, PostParams};
+use kube::{Api, ResourceExt};
 use manifests::FieldManager;
 use manifests::user::DROP_FINALIZER;
-use serde::de::DeserializeOwned;
 use serde_json::json;
 use wire::sql_object::Operation;
 
@@ -18,11 +16,13 @@ use super::agents::AgentConnections;
 use super::plan::{ClusterState, Step, Surroundings, next_step};
 use super::readiness::{Problem, READY, RESYNC_INTERVAL, RETRY_INTERVAL, Readiness, Reason};
 use super::resource::SqlResource;
-use crate::context::{Context, object_reference};
+use crate::context::Context;
 use crate::events::{ClusterEvent, EventReason};
+use crate::k8s::Namespaced;
 use crate::k8s::api_error::is_namespace_terminating;
 use crate::k8s::cache::ClusterKey;
 use crate::k8s::merge::merge_patch;
+use crate::k8s::params::patch_params;
 use crate::metrics::ErrorStep;
 
 /// One pass over the resources of a cluster. Its agent connections close when it ends.
@@ -82,7 +82,7 @@ impl<'a> Pass<'a> {
         resource: &mut K,
         conflicting_holder: Option<&str>,
     ) -> Result<Step, Problem> {
-        let cached = self.context.caches.clusters.get(self.key, &self.key.name);
+        let cached = self.context.caches.cluster(self.key);
         let mut surroundings = Surroundings {
             cluster: ClusterState::of(cached.as_deref()),
             conflicting_holder,
@@ -129,10 +129,8 @@ impl<'a> Pass<'a> {
         finalizers.retain(|finalizer| finalizer != DROP_FINALIZER);
         self.set_finalizers(resource, finalizers).await?;
         if let Some(message) = event {
-            self.publish(
-                resource,
-                ClusterEvent::new(EventReason::DropSkipped, message),
-            );
+            let event = ClusterEvent::new(EventReason::DropSkipped, message);
+            self.context.publish(&*resource, event);
         }
         Ok(None)
     }
@@ -181,9 +179,8 @@ impl<'a> Pass<'a> {
         let patch = json!({"metadata": {"resourceVersion": version, "finalizers": finalizers}});
         let api = self.api::<K>();
         let name = resource.name_any();
-        let patched = api
-            .patch(&name, &patch_params(), &Patch::Merge(patch))
-            .await;
+        let params = patch_params(FieldManager::SqlObjects);
+        let patched = api.patch(&name, &params, &Patch::Merge(patch)).await;
         *resource = patched.map_err(|error| Problem::api("update the finalizer", &error))?;
         Ok(())
     }
@@ -206,46 +203,26 @@ impl<'a> Pass<'a> {
         let patch = json!({"metadata": {"resourceVersion": version}, "status": changes});
         let api = self.api::<K>();
         let name = resource.name_any();
-        api.patch_status(&name, &patch_params(), &Patch::Merge(patch))
+        let params = patch_params(FieldManager::SqlObjects);
+        api.patch_status(&name, &params, &Patch::Merge(patch))
             .await?;
         let mut conditions = before.conditions.iter();
         let is_repeated =
             conditions.any(|it| it.type_ == READY && it.reason == readiness.reason_name());
         if !is_repeated && readiness.reason.is_some_and(|reason| !reason.is_wait()) {
             let event = ClusterEvent::new(EventReason::NotReady, readiness.message.clone());
-            self.publish(
-                resource,
-                event.with_specific_reason(readiness.reason_name()),
-            );
+            let event = event.with_specific_reason(readiness.reason_name());
+            self.context.publish(resource, event);
         }
         Ok(())
     }
 
-    pub(super) fn publish<K: SqlResource>(&self, resource: &K, event: ClusterEvent) {
-        let reference = object_reference(resource);
-        self.context.events.publish(&reference, event);
-    }
-
-    pub(super) async fn get<K>(&self, name: &str) -> Result<Option<K>, Problem>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>,
-        K: Clone + DeserializeOwned + std::fmt::Debug,
-    {
+    pub(super) async fn get<K: Namespaced>(&self, name: &str) -> Result<Option<K>, Problem> {
         let result = self.api().get_opt(name).await;
         result.map_err(|error| Problem::api(&format!("read {} {name}", K::kind(&())), &error))
     }
 
-    pub(super) fn api<K>(&self) -> Api<K>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>,
-    {
+    pub(super) fn api<K: Namespaced>(&self) -> Api<K> {
         Api::namespaced(self.context.client.clone(), &self.key.namespace)
-    }
-}
-
-fn patch_params() -> PatchParams {
-    PatchParams {
-        field_manager: Some(FieldManager::SqlObjects.name().to_owned()),
-        ..PatchParams::default()
     }
 }

@@ -1,28 +1,17 @@
 //! What MySQLDatabase and MySQLUser have in common.
 
-use std::fmt::Debug;
-
 use api::{DatabaseDeletionPolicy, MySQLDatabase, MySQLUser, SqlObjectStatus};
-use k8s_openapi::NamespaceResourceScope;
-use kube::{Resource, ResourceExt};
+use kube::ResourceExt;
 use manifests::user::{DROP_FINALIZER, connection_secret_name, password_secret_name};
-use serde::de::DeserializeOwned;
 use wire::sql_object::Operation;
 
 use super::readiness::{Problem, Readiness};
 use super::reconcile::Pass;
 use super::{database, user};
+use crate::k8s::Namespaced;
 
 /// A resource that declares an object in MySQL.
-pub(crate) trait SqlResource:
-    Resource<DynamicType = (), Scope = NamespaceResourceScope>
-    + Clone
-    + Debug
-    + DeserializeOwned
-    + Send
-    + Sync
-    + 'static
-{
+pub(crate) trait SqlResource: Namespaced + Send + Sync + 'static {
     /// What messages call the object.
     const NOUN: &'static str;
     /// The operation that drops the object.

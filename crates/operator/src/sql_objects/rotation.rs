@@ -21,7 +21,6 @@ pub(super) struct Published {
     pub(super) rotated_at: Option<Timestamp>,
 }
 
-/// What to ask of MySQL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct RotationStep {
     pub(super) password: Sensitive,

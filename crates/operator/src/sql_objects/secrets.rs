@@ -4,13 +4,14 @@
 use api::{KeyRef, MySQLUser};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::ResourceExt;
-use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
+use kube::api::{Patch, PatchParams};
 use manifests::FieldManager;
 use manifests::user::{ROTATED_AT_ANNOTATION, USER_ANNOTATION};
 
 use super::readiness::{Problem, Reason};
 use super::reconcile::Pass;
 use crate::k8s::ownership::is_owned_by;
+use crate::k8s::params::delete_if_unchanged;
 
 /// Returns `None` if the key is missing or not UTF-8.
 pub(super) fn secret_text(secret: &Secret, key: &str) -> Option<String> {
@@ -106,10 +107,7 @@ pub(super) async fn delete_secret(
     let Some(secret) = cached.filter(|secret| belongs_to(secret, user)) else {
         return Ok(());
     };
-    let params = DeleteParams::default().preconditions(Preconditions {
-        uid: secret.uid(),
-        resource_version: secret.resource_version(),
-    });
+    let params = delete_if_unchanged(&*secret);
     match pass.api::<Secret>().delete(name, &params).await {
         Ok(_) => Ok(()),
         Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),

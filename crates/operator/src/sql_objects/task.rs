@@ -89,7 +89,7 @@ impl Schedule {
 fn observe_inputs<K: SqlResource>(pass: &Pass<'_>, resource: &K, all: &[Arc<K>]) -> Inputs {
     let caches = &pass.context.caches;
     let key = pass.key;
-    let cluster = caches.clusters.get(key, &key.name);
+    let cluster = caches.cluster(key);
     let secret_version = |name: String| caches.secrets.get(key, &name)?.resource_version();
     let secrets = resource.owned_secrets().into_iter();
     Inputs {

@@ -59,10 +59,8 @@ pub(super) async fn ensure(pass: &mut Pass<'_>, user: &MySQLUser) -> Result<Read
     secrets::apply_secret(pass, secret, live.as_ref()).await?;
     if is_rotation {
         let message = format!("Published a new password in Secret {name}.");
-        pass.publish(
-            user,
-            ClusterEvent::new(EventReason::PasswordRotated, message),
-        );
+        let event = ClusterEvent::new(EventReason::PasswordRotated, message);
+        pass.context.publish(user, event);
     }
     let problem = source_problem.or(problem.map(|error| sql_error(user, &error)));
     let expiry = rotated_at.map(|time| rotation::grace_period_end(time, grace_period));

@@ -18,7 +18,6 @@ const RESULT_GRACE_SECONDS: i64 = 15;
 /// Kubernetes' default toleration of an unreachable node.
 const NODE_LOST_SECONDS: i64 = 300;
 
-/// A Job of this cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct ObservedJob {
     pub name: String,
@@ -203,7 +202,6 @@ pub(super) fn lost_with_node(job: &Job, pod: &Pod, now: i64) -> Option<JobState>
     (now - since >= NODE_LOST_SECONDS).then(|| interruption(POD_LOST, message))
 }
 
-/// The reason for a Pod that cannot start.
 pub(super) const POD_NOT_STARTED: &str = "PodNotStarted";
 const POD_LOST: &str = "PodLost";
 const DEADLINE_EXCEEDED: &str = "DeadlineExceeded";

@@ -33,7 +33,6 @@ const HISTORY_LIMITS: [(BackupPhase, usize); 2] = [
     (BackupPhase::Failed, RETRY_DELAY_SECONDS.len()),
 ];
 
-/// What is known about a cluster's backups.
 #[derive(Debug, Clone)]
 pub(super) struct BackupSnapshot {
     pub now: i64,
@@ -196,25 +195,17 @@ pub(super) fn start_blocker(snapshot: &BackupSnapshot) -> Option<(&'static str, 
         .as_ref()
         .is_some_and(|it| it.primary.is_some());
     let (reason, awaited) = if cluster.spec.paused {
-        (
-            "Paused",
-            format!("spec.paused of MySQLCluster {name} to be false"),
-        )
+        let awaited = format!("spec.paused of MySQLCluster {name} to be false");
+        ("Paused", awaited)
     } else if cluster.spec.offline {
-        (
-            "Offline",
-            format!("spec.offline of MySQLCluster {name} to be false"),
-        )
+        let awaited = format!("spec.offline of MySQLCluster {name} to be false");
+        ("Offline", awaited)
     } else if !has_primary {
-        (
-            "NoPrimary",
-            format!("MySQLCluster {name} to have a writable primary"),
-        )
+        let awaited = format!("MySQLCluster {name} to have a writable primary");
+        ("NoPrimary", awaited)
     } else if snapshot.clone_activity.is_some() {
-        (
-            "InstanceCloning",
-            format!("an instance of MySQLCluster {name} to be cloned"),
-        )
+        let awaited = format!("an instance of MySQLCluster {name} to be cloned");
+        ("InstanceCloning", awaited)
     } else if snapshot.archiver.may_lack_space() {
         // Only a Job deletes expired backups.
         return None;

@@ -20,6 +20,7 @@ use crate::context::backup::BackupReport;
 use crate::events::{ClusterEvent, EventReason};
 use crate::model::adoption::{has_foreign_data, is_adoption_requested};
 use crate::model::pvc_usage::is_cluster_pvc;
+use crate::model::record::{is_bootstrapped, stored_ha_record};
 
 /// The delays after the first, second and later failed Jobs.
 const RETRY_DELAY_SECONDS: [i64; 5] = [15, 30, 60, 120, 300];
@@ -28,7 +29,7 @@ const STARTING: &str = "Starting";
 /// Whether instance Pods must wait for the restore, and a restore Job may therefore run.
 pub(crate) fn awaits_restore(cluster: &MySQLCluster) -> bool {
     let status = cluster.status.as_ref();
-    let ha = status.and_then(|status| status.ha.as_ref());
+    let ha = stored_ha_record(cluster);
     let is_initialized = ha.is_some_and(|ha| ha.primary.is_some() || ha.bootstrap.is_some());
     let restore = status.and_then(|status| status.restore.as_ref());
     cluster.spec.restore.is_some() && !is_initialized && !restore.is_some_and(has_data)
@@ -41,7 +42,6 @@ fn has_data(status: &RestoreStatus) -> bool {
     )
 }
 
-/// What is known about a cluster with `spec.restore`.
 #[derive(Debug, Clone)]
 pub(super) struct RestoreSnapshot {
     pub now: i64,
@@ -87,7 +87,6 @@ impl RestoreSnapshot {
     }
 }
 
-/// The new status and the steps to take.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct RestorePlan {
     pub status: RestoreStatus,
@@ -373,37 +372,26 @@ fn restore_result(snapshot: &RestoreSnapshot, summary: &RestoreSummary) -> Resto
 
 /// The data is on the volume. The restore has succeeded once the HA record names a primary.
 fn after_restore(snapshot: &RestoreSnapshot, status: RestoreStatus) -> RestorePlan {
-    let ha = snapshot
-        .cluster
-        .status
-        .as_ref()
-        .and_then(|it| it.ha.as_ref());
-    let has_primary = ha.is_some_and(|ha| ha.primary.is_some());
+    let has_primary = is_bootstrapped(&snapshot.cluster);
     let is_replaced = status.result.as_ref().is_some_and(|result| {
         snapshot.pvc().and_then(ResourceExt::uid).as_ref() != Some(&result.volume_uid)
     });
     let (phase, state) = if has_primary || status.phase == RestorePhase::Succeeded {
         let message = success_message(status.result.as_ref());
-        (
-            RestorePhase::Succeeded,
-            ConditionState::new(Some(true), "Restored", message),
-        )
+        let state = ConditionState::new(Some(true), "Restored", message);
+        (RestorePhase::Succeeded, state)
     } else if is_replaced {
         let message = format!(
             "PVC {} was deleted after the restore, so the cluster cannot start. {}.",
             snapshot.pvc_name(),
             snapshot.recreate_advice()
         );
-        (
-            RestorePhase::Initializing,
-            ConditionState::new(Some(false), "VolumeLost", message),
-        )
+        let state = ConditionState::new(Some(false), "VolumeLost", message);
+        (RestorePhase::Initializing, state)
     } else {
         let message = "The data is restored, and the first instance is starting.";
-        (
-            RestorePhase::Initializing,
-            ConditionState::new(None, "Initializing", message),
-        )
+        let state = ConditionState::new(None, "Initializing", message);
+        (RestorePhase::Initializing, state)
     };
     RestorePlan {
         status: RestoreStatus {

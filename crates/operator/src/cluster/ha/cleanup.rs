@@ -20,7 +20,7 @@ use super::observe::received_gtids;
 use super::status;
 use crate::agents::{AgentPool, AgentSnapshot};
 use crate::context::agent_access::{agent_addresses, cached_ca};
-use crate::context::{Caches, Context, object_reference};
+use crate::context::{Caches, Context};
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::cache::ClusterKey;
 use crate::k8s::ownership::is_owned_by;
@@ -33,7 +33,7 @@ use crate::model::pvc_usage::{
 const POD_TERMINATION_TIMEOUT: Duration = Duration::from_mins(3);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The last reported GTID set of each PVC, by PVC name.
+/// By PVC name.
 #[derive(Default)]
 pub(super) struct LastKnownGtids(BTreeMap<String, String>);
 
@@ -63,7 +63,6 @@ impl LastKnownGtids {
     }
 }
 
-/// The cleanup that runs after a cluster's last pass.
 pub(super) struct PostDeletionCleanup {
     pub context: Arc<Context>,
     pub key: ClusterKey,
@@ -136,10 +135,7 @@ impl PostDeletionCleanup {
                 continue;
             }
             if is_deletion_blocked(&pvc, &self.uid) {
-                let regarding = object_reference(&pvc);
-                self.context
-                    .events
-                    .publish(&regarding, self.pvc_protected_event(&pvc));
+                self.context.publish(&pvc, self.pvc_protected_event(&pvc));
             }
             if !needs_retention_annotation(&pvc, &self.uid) {
                 continue;
@@ -150,9 +146,7 @@ impl PostDeletionCleanup {
                 labels::RETAINED_GTIDS: gtids.filter(|gtids| gtids.len() <= GTIDS_BYTES_MAX),
             });
             annotate_pvc(&api, &pvc, &annotations).await?;
-            self.context
-                .events
-                .publish(&object_reference(&pvc), self.pvc_retained_event(&pvc));
+            self.context.publish(&pvc, self.pvc_retained_event(&pvc));
         }
         Ok(())
     }
@@ -208,7 +202,7 @@ pub(crate) fn clusters_needing_cleanup(caches: &Caches) -> Vec<(ClusterKey, Stri
         if caches.clusters.is_unreadable(&key) {
             continue;
         }
-        let successor = caches.clusters.get(&key, &key.name);
+        let successor = caches.cluster(&key);
         for pvc in caches.pvcs.for_cluster(&key).values() {
             let Some(uid) = pvc.labels().get(labels::CLUSTER_UID) else {
                 continue;

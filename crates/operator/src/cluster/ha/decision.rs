@@ -15,7 +15,6 @@ use super::status;
 use crate::context::ResourceReport;
 use crate::context::explanations::PassExplanation;
 
-/// A snapshot with its judgement and plan.
 pub(super) struct PassDecision {
     /// The MySQLCluster from which the snapshot was built.
     pub base: Arc<MySQLCluster>,

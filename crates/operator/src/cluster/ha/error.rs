@@ -5,12 +5,12 @@ use std::time::Duration;
 use api::MySQLCluster;
 use leader::NotLeader;
 
+use super::requeue::Requeue;
 use crate::context::crd_check::MissingCrdFields;
 use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
 use crate::model::record::RecordParseError;
 
-/// An error that aborts a pass.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, strum::IntoStaticStr)]
 pub(super) enum PassError {
     #[error("failed to read the MySQLCluster: {n}", n = api_error_message(.0))]
     ReadCluster(#[source] kube::Error),
@@ -22,34 +22,20 @@ pub(super) enum PassError {
     NotLeading(#[from] NotLeader),
 }
 
-/// When to retry a failed pass.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum RetryPolicy {
-    /// After this delay, or earlier on a change.
-    After(Duration),
-    /// Not during this leadership term.
-    Never,
-}
-
 impl PassError {
-    pub(super) fn retry_policy(&self) -> RetryPolicy {
+    pub(super) fn requeue(&self) -> Requeue {
         match self {
             Self::ReadCluster(_) | Self::WriteStatus(_) => {
-                RetryPolicy::After(Duration::from_millis(500))
+                Requeue::After(Duration::from_millis(500))
             }
-            Self::ReadRecord(_) => RetryPolicy::After(Duration::from_secs(10)),
-            Self::NotLeading(_) => RetryPolicy::Never,
+            Self::ReadRecord(_) => Requeue::After(Duration::from_secs(10)),
+            Self::NotLeading(_) => Requeue::Never,
         }
     }
 
     /// The `reason` metric label.
     pub(super) fn reason(&self) -> &'static str {
-        match self {
-            Self::ReadCluster(_) => "ReadCluster",
-            Self::ReadRecord(_) => "ReadRecord",
-            Self::WriteStatus(_) => "WriteStatus",
-            Self::NotLeading(_) => "NotLeading",
-        }
+        self.into()
     }
 
     /// Whether the error requires manual intervention.

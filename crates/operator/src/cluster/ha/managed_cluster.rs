@@ -51,8 +51,7 @@ impl ManagedCluster {
         let cached = self
             .context
             .caches
-            .clusters
-            .get(&self.key, &self.key.name)
+            .cluster(&self.key)
             .filter(|cluster| cluster.metadata.uid.as_deref() == Some(&self.uid))?;
         let version = |cluster: &MySQLCluster| cluster.resource_version()?.parse::<u64>().ok();
         match &self.last_written {
@@ -97,7 +96,7 @@ impl ManagedCluster {
 impl Drop for ManagedCluster {
     fn drop(&mut self) {
         // Both are keyed by name, so a recreated cluster may already be using them.
-        let successor = self.context.caches.clusters.get(&self.key, &self.key.name);
+        let successor = self.context.caches.cluster(&self.key);
         let is_another = |uid: &String| *uid != self.uid;
         let successor = successor.and_then(|successor| successor.metadata.uid.clone());
         if self.context.term.check().is_ok() && successor.as_ref().is_some_and(is_another) {

@@ -15,7 +15,6 @@ use crate::events::{ClusterEvent, EventReason};
 /// The most entries in `status.warnings`.
 const STATUS_WARNINGS_MAX: usize = 32;
 
-/// The warnings and repairs of one reachable agent.
 pub(super) struct AgentNotices {
     warnings: Vec<AgentWarning>,
     repairs: Vec<AgentRepair>,

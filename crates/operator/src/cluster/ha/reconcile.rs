@@ -19,7 +19,7 @@ use super::act::results::ActionResults;
 use super::act::{ActionContext, execute_actions};
 use super::cleanup::{LastKnownGtids, PostDeletionCleanup};
 use super::decision::{DecisionLog, PassDecision};
-use super::error::{PassError, RetryPolicy};
+use super::error::PassError;
 use super::events::reporter::EventReporter;
 use super::events::rollback_archives::archives_by_instance;
 use super::managed_cluster::ManagedCluster;
@@ -311,23 +311,18 @@ impl HaReconciler {
 
     /// Runs one pass with tracing, metrics and error handling.
     async fn run_pass(&mut self) -> Requeue {
-        let span = self
-            .cluster
-            .shared
-            .passes
-            .span(&self.cluster.key, "clustering");
+        let cluster = &self.cluster;
+        let span = cluster.shared.passes.span(&cluster.key, "clustering");
         let started_at = Instant::now();
         let result = self.reconcile().instrument(span.clone()).await;
-        self.cluster
-            .context
-            .metrics
+        let metrics = &self.cluster.context.metrics;
+        metrics
             .pass_duration
             .observe(started_at.elapsed().as_secs_f64());
         let error = match result {
             Ok(next) => return next,
             Err(error) => error,
         };
-        let metrics = &self.cluster.context.metrics;
         metrics.count_error(ErrorStep::HaPass, error.reason());
         span.in_scope(|| {
             if error.needs_intervention() {
@@ -341,10 +336,7 @@ impl HaReconciler {
                 .instrument(span)
                 .await;
         }
-        match error.retry_policy() {
-            RetryPolicy::After(delay) => Requeue::After(delay),
-            RetryPolicy::Never => Requeue::Never,
-        }
+        error.requeue()
     }
 
     /// Hands the agent connections and known GTID sets over to the cleanup.

@@ -31,7 +31,6 @@ pub(super) const API_ERROR_BACKOFF: Duration = Duration::from_secs(2);
 /// The minimum time between the starts of two passes, unless the HA record was written.
 pub(super) const MIN_PASS_INTERVAL: Duration = Duration::from_millis(5);
 
-/// When to run the next pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Requeue {
     /// Immediately, because the HA record was written.

@@ -179,7 +179,6 @@ format!("differs from the desired state ({})", fields.join(", "))
     },
 }
 
-/// Describes the impact of a name conflict and how to resolve it.
 fn name_conflict_advice(bootstrapped: bool, cluster: &str) -> String {
     if bootstrapped {
         "The cluster keeps running without this object. Migrate one of the clusters to a \
@@ -210,25 +209,8 @@ impl ReconcileError {
 
     /// Whether the request was rejected because the namespace is terminating.
     pub(crate) fn is_namespace_terminating(&self) -> bool {
-        match self {
-            Self::Api { source, .. } | Self::PvcExpansionRejected { source, .. } => {
-                is_namespace_terminating(source)
-            }
-            Self::SettingsWait { .. }
-            | Self::Certificate { .. }
-            | Self::InvalidServerCertificate { .. }
-            | Self::InvalidSourceSecret { .. }
-            | Self::ServerCertificatePending { .. }
-            | Self::CaExpired { .. }
-            | Self::MissingSecretKeys { .. }
-            | Self::MissingUserSecretKeys { .. }
-            | Self::InvalidSecretValue { .. }
-            | Self::RateLimited { .. }
-            | Self::NameConflict { .. }
-            | Self::UnownedSecret { .. }
-            | Self::TerminatingPvc { .. }
-            | Self::ForeignOwner { .. } => false,
-        }
+        matches!(self, Self::Api { source, .. } | Self::PvcExpansionRejected { source, .. }
+            if is_namespace_terminating(source))
     }
 
     /// Whether a name conflict prevents creating any object of a new cluster.

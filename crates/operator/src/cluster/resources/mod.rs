@@ -75,7 +75,7 @@ pub async fn run(
     let mut reconciler = ResourceReconciler::default();
     loop {
         let span = shared.passes.span(&key, "resources");
-        let cached = context.caches.clusters.get(&key, &key.name);
+        let cached = context.caches.cluster(&key);
         let Some(resource) = cached.filter(|cluster| cluster.metadata.uid.as_ref() == Some(&uid))
         else {
             return;
@@ -140,11 +140,8 @@ impl ResourceReconciler {
         };
         let mut errors = std::mem::take(&mut review.errors);
         if !resource.spec.paused && errors.is_empty() {
-            errors.extend(
-                reconcile_image_check(pass, review.to_check.as_ref())
-                    .await
-                    .err(),
-            );
+            let checked = reconcile_image_check(pass, review.to_check.as_ref()).await;
+            errors.extend(checked.err());
         }
         if let Some(valid_spec) = &review.valid_spec {
             errors.extend(self.reconcile(pass, valid_spec).await);

@@ -12,9 +12,10 @@ use kube::ResourceExt;
 
 use super::pass::Pass;
 use crate::model::ordinal::parse_ordinal;
+use crate::model::pvc_usage::mounted_pvc_names;
+use crate::model::record::stored_ha_record;
 use crate::model::validated_spec::ValidatedSpec;
 
-/// The owned objects by name.
 pub(super) struct OwnedObjects {
     pub secrets: BTreeMap<String, Arc<Secret>>,
     pub services: BTreeMap<String, Arc<Service>>,
@@ -39,11 +40,7 @@ impl OwnedObjects {
     pub(super) fn from_caches(pass: Pass<'_>, replicas: u32) -> Self {
         let caches = &pass.context.caches;
         let key = pass.key;
-        let ha = pass
-            .resource
-            .status
-            .as_ref()
-            .and_then(|status| status.ha.as_ref());
+        let ha = stored_ha_record(pass.resource);
         let mut ordinals: BTreeSet<u32> = (0..replicas).collect();
         ordinals.extend(ha.into_iter().flat_map(ordinals_in_record));
         let pods = caches.pods.for_cluster(key);
@@ -89,12 +86,6 @@ fn pvc_roles_of(pod: &Pod) -> Vec<(String, String)> {
     let Some(role) = pod.labels().get(manifests::labels::ROLE) else {
         return Vec::new();
     };
-    let volumes = pod
-        .spec
-        .iter()
-        .flat_map(|spec| spec.volumes.iter().flatten());
-    volumes
-        .filter_map(|volume| volume.persistent_volume_claim.as_ref())
-        .map(|pvc| (pvc.claim_name.clone(), role.clone()))
-        .collect()
+    let names = mounted_pvc_names(pod);
+    names.map(|pvc| (pvc.to_owned(), role.clone())).collect()
 }

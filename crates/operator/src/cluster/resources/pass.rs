@@ -4,14 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::MySQLCluster;
-use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::Pod;
 use katazuke_core::record::Ordinal;
-use kube::{Api, Resource};
+use kube::{Api, Resource, ResourceExt};
 use tokio::time::Instant;
 
-use crate::context::{Context, object_reference};
+use super::error::ReconcileError;
+use crate::context::Context;
 use crate::events::ClusterEvent;
+use crate::k8s::Namespaced;
 use crate::k8s::cache::ClusterKey;
 use crate::k8s::ownership::is_created_by;
 use crate::k8s::write_limits::ObjectPath;
@@ -27,23 +28,35 @@ pub(super) struct Pass<'a> {
 }
 
 impl Pass<'_> {
-    pub(super) fn api<K>(self) -> Api<K>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>,
-    {
+    pub(super) fn api<K: Namespaced>(self) -> Api<K> {
         Api::namespaced(self.context.client.clone(), &self.key.namespace)
     }
 
     pub(super) fn publish(self, event: ClusterEvent) {
-        self.context
-            .events
-            .publish(&object_reference(self.resource), event);
+        self.context.publish(self.resource, event);
     }
 
     /// Returns the delay until `object` may be written, or `None` if it may be written now.
     pub(super) fn write_delay<K: Resource<DynamicType = ()>>(self, object: &K) -> Option<Duration> {
         let writes = &self.context.metrics.writes;
         writes.write_delay(&ObjectPath::from_object(object), Instant::now())
+    }
+
+    /// Fails while a repair of these fields must wait for the object's write rate limit.
+    pub(super) fn check_write_limit<K: Namespaced>(
+        self,
+        object: &K,
+        fields: &[String],
+    ) -> Result<(), ReconcileError> {
+        match self.write_delay(object) {
+            None => Ok(()),
+            Some(delay) => Err(ReconcileError::RateLimited {
+                kind: super::apply::kind::<K>(),
+                name: object.name_any(),
+                fields: fields.to_vec(),
+                delay,
+            }),
+        }
     }
 
     pub(super) fn instance_pods(self) -> Vec<(Ordinal, Arc<Pod>)> {

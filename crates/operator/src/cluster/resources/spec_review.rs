@@ -28,7 +28,6 @@ use crate::model::pod_diagnosis::EventMessages;
 use crate::model::record::is_bootstrapped;
 use crate::model::validated_spec::ValidatedSpec;
 
-/// The result of reviewing the current spec.
 #[derive(Default)]
 pub(super) struct SpecReview {
     /// `None` if no spec was ever usable.

@@ -15,7 +15,6 @@ pub struct NamespacedName {
 }
 
 impl NamespacedName {
-    /// Returns the key of `object`.
     pub fn from_object<K: ResourceExt>(object: &K) -> Self {
         Self {
             namespace: object.namespace().unwrap_or_default(),
@@ -55,7 +54,6 @@ impl<K: ResourceExt> ClusterIndex<K> {
             .get(&object_key.name)
     }
 
-    /// All clusters with an object.
     pub(super) fn clusters(&self) -> impl Iterator<Item = &ClusterKey> {
         self.by_cluster.keys()
     }

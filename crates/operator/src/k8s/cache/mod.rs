@@ -49,7 +49,6 @@ pub fn key_by_label<K: ResourceExt>(object: &K) -> Option<ClusterKey> {
     })
 }
 
-/// Keys an object by its own name.
 pub fn key_by_name<K: ResourceExt>(object: &K) -> Option<ClusterKey> {
     Some(ClusterKey {
         namespace: object.namespace().unwrap_or_default(),
@@ -65,7 +64,6 @@ struct CacheState<K> {
     unreadable: unreadable::UnreadableObjects,
 }
 
-/// The cached objects of one kind.
 pub struct Cache<K> {
     inner: RwLock<CacheState<K>>,
     cluster_key: ClusterKeyFn<K>,
@@ -75,7 +73,6 @@ impl<K> Cache<K>
 where
     K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
 {
-    /// Creates an empty, unsynced cache.
     pub fn new(cluster_key: ClusterKeyFn<K>) -> Arc<Self> {
         let inner = CacheState {
             index: ClusterIndex::default(),
@@ -94,12 +91,10 @@ where
         self.read().synced
     }
 
-    /// One object of a cluster.
     pub fn get(&self, cluster: &ClusterKey, name: &str) -> Option<Arc<K>> {
         self.read().index.by_cluster(cluster)?.get(name).cloned()
     }
 
-    /// All objects of a cluster, by name.
     pub fn for_cluster(&self, cluster: &ClusterKey) -> BTreeMap<String, Arc<K>> {
         self.read()
             .index
@@ -108,7 +103,14 @@ where
             .unwrap_or_default()
     }
 
-    /// All clusters with an object of this kind.
+    /// Returns `None` while absence is not meaningful yet.
+    pub(crate) fn for_cluster_if_synced(
+        &self,
+        cluster: &ClusterKey,
+    ) -> Option<BTreeMap<String, Arc<K>>> {
+        self.is_synced().then(|| self.for_cluster(cluster))
+    }
+
     pub fn keys(&self) -> Vec<ClusterKey> {
         self.read().index.clusters().cloned().collect()
     }

@@ -15,11 +15,9 @@ use serde::{Deserialize, Deserializer};
 
 use super::{Cache, ClusterKey, NamespacedName};
 
-/// An object that does not deserialize.
 #[derive(Debug, Clone, PartialEq)]
 pub struct UnreadableObject {
     pub reference: ObjectReference,
-    /// The deserialization error.
     pub error: String,
 }
 

@@ -19,7 +19,6 @@ const MAX_BACKOFF: Duration = Duration::from_secs(10);
 const MAX_CREATE_BACKOFF: Duration = Duration::from_mins(1);
 const CREATE_INSTANCE: &str = "CreateInstance";
 
-/// Backoff state by instance and command name.
 #[derive(Debug, Default)]
 pub(crate) struct CommandBackoff {
     failures: BTreeMap<(Ordinal, &'static str), FailedAttempt>,
@@ -72,7 +71,6 @@ impl CommandBackoff {
         self.failures.insert(key, failure);
     }
 
-    /// Clears the backoff for a command.
     pub(crate) fn record_success(&mut self, action: &Action) {
         if let Some(key) = backoff_key(action) {
             self.failures.remove(&key);

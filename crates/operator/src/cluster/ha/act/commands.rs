@@ -14,7 +14,6 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
 /// Added to the wait time of a `Freeze` command to get its timeout.
 const FREEZE_TIMEOUT_MARGIN: Duration = Duration::from_secs(3);
 
-/// Identifies the MySQLCluster that a command belongs to.
 pub(crate) struct ClusterIdentity<'a> {
     pub name: &'a str,
     pub namespace: &'a str,
@@ -47,7 +46,6 @@ pub(crate) fn build_request(
     }
 }
 
-/// Returns how long to wait for the reply.
 pub(crate) fn command_timeout(command: &AgentCommand) -> Duration {
     if let AgentCommand::Freeze {
         wait_milliseconds, ..
@@ -84,7 +82,7 @@ fn build_topology(cluster: &ClusterIdentity<'_>, observed: &Observed) -> Topolog
     }
 }
 
-/// Returns the peers that may replicate from the instance.
+/// The peers that may replicate from the instance.
 fn allowed_peers(observed: &Observed, to: Ordinal) -> Vec<String> {
     let peers = allowed_replicas(observed, to).into_iter();
     let name =
@@ -102,7 +100,6 @@ fn mysql_endpoint(cluster: &ClusterIdentity<'_>, ordinal: Ordinal, uuid: Uuid) -
     }
 }
 
-/// Returns the instance name and the DNS name in its certificate.
 fn instance_and_host_name(cluster: &ClusterIdentity<'_>, ordinal: Ordinal) -> (String, String) {
     let instance = format!("{}-{ordinal}", cluster.name);
     let names = InstanceName {

@@ -11,7 +11,6 @@ use crate::cluster::ha::error::ActionError;
 use crate::cluster::terminating_namespace::{RejectionOccurrence, TerminatingNamespace};
 use crate::context::ResourceReport;
 
-/// The part of a plan that is executed now.
 pub(crate) struct DueActions {
     pub actions: Vec<Action>,
     /// Why another action is delayed.
@@ -63,15 +62,9 @@ impl ActionDelays {
 
     /// The time until the next backoff ends.
     pub(crate) fn next_expiry(&self, now: Instant) -> Option<Duration> {
-        let namespace = self
-            .namespace
-            .remaining_backoff(now)
-            .map(|(delay, _)| delay);
-        self.commands
-            .next_expiry(now)
-            .into_iter()
-            .chain(namespace)
-            .min()
+        let namespace = self.namespace.remaining_backoff(now);
+        let delays = [self.commands.next_expiry(now), namespace.map(|it| it.0)];
+        delays.into_iter().flatten().min()
     }
 
     pub(super) fn record_success(&mut self, action: &Action) {

@@ -9,13 +9,13 @@ mod outcome;
 pub(crate) mod pvcs;
 pub(crate) mod results;
 
-use api::{HaRecord, MySQLCluster};
+use api::MySQLCluster;
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use katazuke_core::observed::Role;
 use katazuke_core::record::{Ordinal, Record};
 use katazuke_core::{Action, AgentCommand, Judgement, Observed, Situation};
-use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
+use kube::api::{Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
 use manifests::{ConflictPolicy, FieldManager, names};
 use serde_json::json;
@@ -27,35 +27,35 @@ use super::observe::labels_for_role;
 use crate::agents::{AgentClient, AgentPool, AgentRequestError};
 use crate::cluster::endpoints::FallbackEndpointSlice;
 use crate::cluster::{label_repair, role_labels};
+use crate::context::Context;
 use crate::context::crd_check::MissingCrdFields;
-use crate::context::{Context, object_reference};
+use crate::k8s::Namespaced;
 use crate::k8s::merge::merge_patch;
 use crate::k8s::ownership::is_created_by;
+use crate::k8s::params::{delete_if_unchanged, patch_params, post_params};
 use crate::k8s::write_limits::ObjectPath;
 use crate::metrics::{CommandLabels, CommandOutcomeLabels};
 use crate::model::adoption::is_adoption_requested;
 use crate::model::pvc_usage::is_cluster_pvc;
 use crate::model::record;
+use crate::model::record::stored_ha_record;
 use crate::model::validated_spec::ValidatedSpec;
 use commands::ClusterIdentity;
 pub(super) use outcome::ActionOutcome;
 use pvcs::PvcRef;
 
-/// The inputs shared by all actions of one pass.
 pub(super) struct ActionContext<'a> {
     pub context: &'a Context,
     /// The client with this cluster's priority.
     pub client: &'a Client,
     /// The MySQLCluster as read from the API server, bypassing the cache.
     pub cluster: &'a MySQLCluster,
-    /// The snapshot on which the plan is based.
     pub observed: &'a Observed,
     pub judgement: &'a Judgement,
     pub agents: &'a AgentPool,
     pub valid_spec: Option<&'a ValidatedSpec>,
 }
 
-/// An action and its result.
 pub(super) struct ExecutedAction<'a> {
     pub action: &'a Action,
     pub result: Result<ActionOutcome, ActionError>,
@@ -126,6 +126,14 @@ fn pvc_ref(ordinal: Ordinal, generation: u32, uid: &str) -> PvcRef<'_> {
     }
 }
 
+impl ActionContext<'_> {
+    fn observed_pod_uid(&self, ordinal: Ordinal) -> Result<&str, ActionError> {
+        let instance = self.observed.instances.get(&ordinal);
+        let pod = instance.and_then(|instance| instance.pod.present());
+        Ok(&pod.ok_or(ActionError::PodReplaced)?.uid)
+    }
+}
+
 /// Writes the HA record with compare-and-swap on the resource version, so that a plan based on a
 /// stale read, or made by a former leader, cannot be committed (R1).
 ///
@@ -155,10 +163,7 @@ async fn write_record(
         "metadata": {"resourceVersion": ctx.cluster.resource_version()},
         "status": status,
     });
-    let params = PatchParams {
-        field_manager: Some(FieldManager::Status.name().to_owned()),
-        ..PatchParams::default()
-    };
+    let params = patch_params(FieldManager::Status);
     let params = params.validation_strict();
     match api.patch_status(&name, &params, &Patch::Merge(patch)).await {
         Ok(cluster) if stored_ha_record(&cluster) == Some(&desired) => {
@@ -174,10 +179,6 @@ async fn write_record(
         }
         Err(error) => Err(ActionError::WriteRecord(error)),
     }
-}
-
-fn stored_ha_record(cluster: &MySQLCluster) -> Option<&HaRecord> {
-    cluster.status.as_ref()?.ha.as_ref()
 }
 
 async fn send_command(
@@ -197,13 +198,9 @@ async fn send_command(
         .client(to)
         .ok_or(AgentRequestError::NotConnected(to))?;
     if matches!(agent_command, AgentCommand::Freeze { .. }) {
-        let members = ctx
-            .observed
-            .record
-            .ackers
-            .iter()
-            .filter_map(|member| ctx.agents.client(member.ordinal));
-        members.for_each(AgentClient::expedite);
+        let ackers = ctx.observed.record.ackers.iter();
+        let clients = ackers.filter_map(|member| ctx.agents.client(member.ordinal));
+        clients.for_each(AgentClient::expedite);
     }
     let sent_at = Instant::now();
     let reply = client
@@ -250,29 +247,19 @@ async fn set_role_label(
 ) -> Result<ActionOutcome, ActionError> {
     let api: Api<Pod> = namespaced_api(ctx);
     let name = ctx.observed.name(ordinal);
-    let pod = ctx
-        .observed
-        .instances
-        .get(&ordinal)
-        .and_then(|instance| instance.pod.present());
-    let Some(pod) = pod else {
-        return Err(ActionError::PodReplaced);
-    };
+    let uid = ctx.observed_pod_uid(ordinal)?;
     let metrics = &ctx.context.metrics;
     let object = ObjectPath {
         resource: "pods".to_owned(),
         namespace: ctx.cluster.namespace().unwrap_or_default(),
         name: name.clone(),
     };
-    if metrics
-        .writes
-        .write_delay(&object, Instant::now())
-        .is_some()
-    {
+    let delay = metrics.writes.write_delay(&object, Instant::now());
+    if delay.is_some() {
         let namespace = object.namespace;
         return Err(ActionError::RoleLabelRateLimited { namespace, name });
     }
-    let labelled = role_labels::set_role_labels(&api, &name, &pod.uid, labels_for_role(role)).await;
+    let labelled = role_labels::set_role_labels(&api, &name, uid, labels_for_role(role)).await;
     let role_labels::RoleLabelUpdate {
         previous_managers,
         version,
@@ -303,15 +290,8 @@ async fn update_fallback_endpoints(
     };
     let changed = match to {
         Some(to) => {
-            let pod = ctx
-                .observed
-                .instances
-                .get(&to)
-                .and_then(|instance| instance.pod.present())
-                .ok_or(ActionError::PodReplaced)?;
-            fallback
-                .route_to_pod(&ctx.observed.name(to), &pod.uid)
-                .await?
+            let uid = ctx.observed_pod_uid(to)?;
+            fallback.route_to_pod(&ctx.observed.name(to), uid).await?
         }
         None => fallback.delete().await?,
     };
@@ -330,10 +310,7 @@ async fn create_instance(
     generation: u32,
 ) -> Result<ActionOutcome, ActionError> {
     let spec = ctx.valid_spec.ok_or(ActionError::NoValidSpec)?;
-    let params = PostParams {
-        field_manager: Some(FieldManager::Pods.name().to_owned()),
-        ..PostParams::default()
-    };
+    let params = post_params(FieldManager::Pods);
     ensure_pvc(ctx, spec, ordinal, generation).await?;
     let pod = spec.pod(ordinal, generation);
     let api: Api<Pod> = namespaced_api(ctx);
@@ -373,9 +350,7 @@ async fn handle_existing_pod(
     }
     let event = label_repair::restore_labels(api, &live, desired.labels()).await;
     if let Some(event) = event.map_err(failed)? {
-        ctx.context
-            .events
-            .publish(&object_reference(ctx.cluster), event);
+        ctx.context.publish(ctx.cluster, event);
     }
     Ok(ActionOutcome::Unchanged)
 }
@@ -399,7 +374,7 @@ async fn ensure_pvc(
         return check_pvc_usable(ctx, ordinal, &present);
     }
     let params = PatchParams::apply(FieldManager::Volumes.name());
-    let pvc = pvcs::size_new_pvc(ctx, &spec.cluster().storage, pvc)
+    let pvc = pvcs::size_new_pvc(ctx, &spec.cluster.storage, pvc)
         .await
         .map_err(failed)?;
     let pvc = crate::k8s::apply::to_apply_patch(&pvc);
@@ -447,10 +422,7 @@ async fn delete_pod(
         return Err(ActionError::PodReplaced);
     }
     pvcs::check_no_newly_terminating_pvc(ctx, ordinal, &pod).await?;
-    let params = DeleteParams::default().preconditions(Preconditions {
-        uid: pod.uid(),
-        resource_version: pod.resource_version(),
-    });
+    let params = delete_if_unchanged(&pod);
     match api.delete(&name, &params).await {
         Ok(_) => Ok(ActionOutcome::Applied),
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(ActionOutcome::Applied),
@@ -460,10 +432,7 @@ async fn delete_pod(
     }
 }
 
-pub(super) fn namespaced_api<K>(ctx: &ActionContext<'_>) -> Api<K>
-where
-    K: kube::Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>,
-{
+pub(super) fn namespaced_api<K: Namespaced>(ctx: &ActionContext<'_>) -> Api<K> {
     let namespace = ctx.cluster.namespace().unwrap_or_default();
     Api::namespaced(ctx.client.clone(), &namespace)
 }

@@ -4,24 +4,18 @@ use api::MySQLCluster;
 use kube::ResourceExt;
 use wire::RejectionReason;
 
-/// The outcome of an action that received a response.
 pub(crate) enum ActionOutcome {
     /// The HA record was written. Holds the updated MySQLCluster.
     RecordWritten(Box<MySQLCluster>),
-    /// The agent completed the command.
     Done,
     /// The agent started the command in the background.
     Started,
-    /// The agent rejected the command.
     Refused {
         precondition: RejectionReason,
         message: String,
     },
-    /// The command failed on the agent.
     Failed(String),
-    /// The API server applied the change.
     Applied,
-    /// The role label was set.
     RoleLabelSet {
         /// The Pod's resource version after the update.
         version: Option<String>,

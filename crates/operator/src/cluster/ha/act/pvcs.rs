@@ -8,8 +8,7 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use katazuke_core::Deletable;
 use katazuke_core::observed::RetentionReason;
 use katazuke_core::record::Ordinal;
-use katazuke_core::storage::replacement::Replacement;
-use kube::api::{DeleteParams, ListParams, Patch, PatchParams, Preconditions};
+use kube::api::{ListParams, Patch};
 use kube::{Api, ResourceExt};
 use manifests::{FieldManager, labels, names};
 use serde_json::{Value, json};
@@ -19,6 +18,7 @@ use crate::cluster::ha::error::ActionError;
 use crate::cluster::ha::status;
 use crate::cluster::pvc_replacement::{is_created_for, mark_created_for};
 use crate::cluster::resources::grow_pvc_to_match;
+use crate::k8s::params::{delete_if_unchanged, patch_params};
 use crate::model::pvc_usage::{
     has_retention_annotation, is_cluster_pvc, mounts_pvc, terminating_pvc_of,
 };
@@ -26,7 +26,6 @@ use crate::model::pvc_usage::{
 /// Longer GTID sets are omitted, because Kubernetes limits an object's annotations to 256 KiB.
 pub(crate) const GTIDS_BYTES_MAX: usize = 128 * 1024;
 
-/// Identifies a PVC by ordinal, volume generation and observed UID.
 pub(crate) struct PvcRef<'a> {
     pub ordinal: Ordinal,
     pub generation: u32,
@@ -43,11 +42,8 @@ pub(crate) async fn size_new_pvc(
     let record = &ctx.observed.record;
     let requested = pvc.clone();
     let is_replaced = |ordinal: &Ordinal| {
-        let seen = ctx
-            .observed
-            .instances
-            .get(ordinal)
-            .and_then(|it| it.pvc.present());
+        let instance = ctx.observed.instances.get(ordinal);
+        let seen = instance.and_then(|it| it.pvc.present());
         seen.is_some_and(|it| it.replacement == Replacement::Needed)
     };
     if let Some(primary) = record.primary_ordinal().filter(|it| !is_replaced(it)) {
@@ -94,7 +90,6 @@ pub(crate) async fn retain_pvc(
     apply_annotations(ctx, &pvc, &annotations).await
 }
 
-/// Removes the retention annotations.
 pub(crate) async fn reuse_pvc(
     ctx: &ActionContext<'_>,
     pvc_ref: &PvcRef<'_>,
@@ -147,10 +142,7 @@ pub(crate) async fn delete_pvc(
     if pods.iter().any(|pod| mounts_pvc(pod, &pvc.name_any())) {
         return Err(ActionError::PvcInUse);
     }
-    let params = DeleteParams::default().preconditions(Preconditions {
-        uid: pvc.uid(),
-        resource_version: pvc.resource_version(),
-    });
+    let params = delete_if_unchanged(&pvc);
     let api: Api<PersistentVolumeClaim> = namespaced_api(ctx);
     match api.delete(&pvc.name_any(), &params).await {
         Ok(_) => Ok(ActionOutcome::Applied),
@@ -166,11 +158,8 @@ pub(crate) async fn check_no_newly_terminating_pvc(
     ordinal: Ordinal,
     pod: &Pod,
 ) -> Result<(), ActionError> {
-    let seen = ctx
-        .observed
-        .instances
-        .get(&ordinal)
-        .and_then(|instance| instance.pvc.present());
+    let instance = ctx.observed.instances.get(&ordinal);
+    let seen = instance.and_then(|instance| instance.pvc.present());
     if seen.is_some_and(|pvc| pvc.deleting) {
         return Ok(());
     }
@@ -219,10 +208,7 @@ pub(crate) async fn annotate_pvc(
         "resourceVersion": pvc.resource_version(),
         "annotations": annotations,
     }});
-    let params = PatchParams {
-        field_manager: Some(FieldManager::Retention.name().to_owned()),
-        ..PatchParams::default()
-    };
+    let params = patch_params(FieldManager::Retention);
     match api
         .patch(&pvc.name_any(), &params, &Patch::Merge(patch))
         .await

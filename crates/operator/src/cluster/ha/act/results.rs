@@ -9,6 +9,7 @@ use katazuke_core::{Action, Observed, Plan, notation};
 
 use super::delays::ActionDelays;
 use super::{ActionOutcome, ExecutedAction};
+use crate::agents::saturating_millis;
 use crate::cluster::ha::decision::PassDecision;
 use crate::cluster::ha::error::ActionError;
 use crate::cluster::ha::metrics::ClusterMetrics;
@@ -166,7 +167,7 @@ fn log_result(cluster: &str, executed: &ExecutedAction<'_>) {
     let action = notation::format_plan(cluster, &Plan::Do(vec![executed.action.clone()]));
     let action = action.trim_end();
     let duration = executed.finished_at - executed.started_at;
-    let milliseconds = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+    let milliseconds = saturating_millis(duration);
     match &executed.result {
         Ok(result) => tracing::info!(action, milliseconds, %result, "action finished"),
         Err(error) => tracing::info!(action, milliseconds, %error, "action failed"),

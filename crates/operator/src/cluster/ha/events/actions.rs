@@ -1,51 +1,41 @@
 //! Events for the results of actions.
 
 use katazuke_core::record::Ordinal;
+use katazuke_core::replication::replica_state::{ReplicaState, classify_replica};
 use katazuke_core::{Action, AgentCommand, Observed};
 
 use super::pvcs::pvc_action_event;
 use super::rollback::{binlog_truncation_message, reclone_message};
-use super::self_fence::self_fence_event;
 use super::{HaEvent, cluster_event, instance_event, rollback_archives};
 use crate::cluster::ha::act::{ActionOutcome, ExecutedAction};
 use crate::cluster::ha::error::ActionError;
 use crate::events::EventReason;
 
-/// Returns the event for an action's result, if it warrants one.
 pub(crate) fn action_event(observed: &Observed, executed: &ExecutedAction<'_>) -> Option<HaEvent> {
     let (target, on_success) = match executed.action {
         Action::WriteRecord(_) => return record_write_failure_event(executed),
         Action::SendCommand { to, command, .. } => (*to, command_event(observed, *to, command)),
-        Action::SetRoleLabel {
-            ordinal: target,
-            role: _,
-        } => (*target, None),
-        Action::SetFallbackEndpoint { to } => (
-            to.or(observed.record.primary_ordinal())
-                .unwrap_or(Ordinal(0)),
-            to.map(|_| {
+        Action::SetRoleLabel { ordinal, .. } => (*ordinal, None),
+        Action::SetFallbackEndpoint { to } => {
+            let target = to.or(observed.record.primary_ordinal());
+            let event = to.map(|_| {
                 (
                     EventReason::WritersLed,
                     fallback_endpoints_message(observed),
                 )
-            }),
-        ),
-        Action::CreateInstance { ordinal, .. } => (
-            *ordinal,
-            Some((
-                EventReason::InstanceCreated,
-                "The Pod was created.".to_owned(),
-            )),
-        ),
+            });
+            (target.unwrap_or(Ordinal(0)), event)
+        }
+        Action::CreateInstance { ordinal, .. } => {
+            let message = "The Pod was created.".to_owned();
+            (*ordinal, Some((EventReason::InstanceCreated, message)))
+        }
         Action::DeletePod {
             ordinal, reason, ..
-        } => (
-            *ordinal,
-            Some((
-                EventReason::InstanceDeleted,
-                format!("The Pod was deleted: {reason}."),
-            )),
-        ),
+        } => {
+            let message = format!("The Pod was deleted: {reason}.");
+            (*ordinal, Some((EventReason::InstanceDeleted, message)))
+        }
         Action::RetainPvc { ordinal, .. } | Action::ReusePvc { ordinal, .. } => {
             (*ordinal, pvc_action_event(observed, executed.action))
         }
@@ -54,56 +44,42 @@ pub(crate) fn action_event(observed: &Observed, executed: &ExecutedAction<'_>) -
             pvc_action_event(observed, executed.action),
         ),
     };
-    result_event(observed, executed, target, on_success)
-}
-
-/// Returns the event for a failed action, or `on_success` if the action took effect.
-fn result_event(
-    observed: &Observed,
-    executed: &ExecutedAction<'_>,
-    target: Ordinal,
-    on_success: Option<(EventReason, String)>,
-) -> Option<HaEvent> {
     let name = observed.name(target);
     let operation = describe_action(executed.action, &name);
-    match &executed.result {
+    let (reason, message) = match &executed.result {
         Ok(ActionOutcome::RoleLabelSet {
             previous_managers, ..
-        }) if !previous_managers.is_empty() => Some(instance_event(
-            target,
+        }) if !previous_managers.is_empty() => (
             EventReason::FieldTaken,
             format!(
                 "The operator reclaimed the role label of Pod {name} from field manager \
                  {previous_managers}."
             ),
-        )),
+        ),
         Ok(
             ActionOutcome::Done
             | ActionOutcome::Started
             | ActionOutcome::Applied
             | ActionOutcome::RoleLabelSet { .. },
-        ) => on_success
-            .map(|(reason, details)| instance_event(target, reason, format!("{name}: {details}"))),
-        Ok(ActionOutcome::RecordWritten(_) | ActionOutcome::Unchanged) => None,
+        ) => on_success.map(|(reason, details)| (reason, format!("{name}: {details}")))?,
+        Ok(ActionOutcome::RecordWritten(_) | ActionOutcome::Unchanged) => return None,
         Ok(ActionOutcome::Refused {
             precondition,
             message,
-        }) => Some(instance_event(
-            target,
+        }) => (
             EventReason::OrderRefused,
             format!("The agent refused to {operation} ({precondition}): {message}"),
-        )),
-        Ok(ActionOutcome::Failed(message)) => Some(instance_event(
-            target,
+        ),
+        Ok(ActionOutcome::Failed(message)) => (
             EventReason::ActionFailed,
             format!("Could not {operation}: {message}"),
-        )),
-        Err(error) => Some(instance_event(
-            target,
+        ),
+        Err(error) => (
             EventReason::ActionFailed,
             format!("Could not {operation}: {error}"),
-        )),
-    }
+        ),
+    };
+    Some(instance_event(target, reason, message))
 }
 
 /// Describes an action on the named instance as a verb phrase, for failure messages.
@@ -225,4 +201,18 @@ fn reverted_variables_message(
         })
         .collect();
     Some(messages.join(" "))
+}
+
+/// Returns the event reason and message. For a writable replica, the message explains what to do
+/// instead.
+fn self_fence_event(observed: &Observed, ordinal: Ordinal) -> (EventReason, String) {
+    let was_primary = observed.record.primary_ordinal() == Some(ordinal);
+    if let ReplicaState::TakesWrites(reason) = classify_replica(observed, ordinal)
+        && !was_primary
+    {
+        return (EventReason::SettingPutBack, reason);
+    }
+    let message =
+        "The old primary was fenced: mysqld was killed and will not restart in this epoch.";
+    (EventReason::PrimaryFenced, message.to_owned())
 }

@@ -23,13 +23,8 @@ pub(crate) fn fenced_instances_from_status(
     let state = |status: &InstanceStatus| {
         let state = InstanceEventState {
             situation: FENCED,
-            cloning: false,
-            job_failure: None,
-            pod_problem: None,
-            autonomous_resume: None,
-            scaling_down: false,
             fenced: true,
-            pvc_terminating: false,
+            ..InstanceEventState::default()
         };
         Some((parse_ordinal(cluster, &status.name)?, state))
     };

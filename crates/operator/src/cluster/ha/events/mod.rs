@@ -9,7 +9,6 @@ mod pvcs;
 pub(super) mod reporter;
 mod rollback;
 pub(super) mod rollback_archives;
-mod self_fence;
 mod situations;
 
 use std::collections::BTreeMap;
@@ -53,7 +52,6 @@ fn instance_event(ordinal: Ordinal, reason: EventReason, message: impl Into<Stri
     }
 }
 
-/// Returns the events for an HA record update.
 pub(super) fn record_update_events(
     observed: &Observed,
     judgement: &Judgement,
@@ -63,7 +61,8 @@ pub(super) fn record_update_events(
     if is_record_rebuilt(before, after) {
         return approvals::record_rebuilt_events(observed, before, after);
     }
-    let mut events = transition_events(observed, judgement, before.transition.as_ref(), after);
+    let mut events = Vec::new();
+    events.extend(transition_event(observed, judgement, after));
     let from = before.primary_ordinal();
     let to = after.primary_ordinal();
     match (&before.primary, &after.primary) {
@@ -148,13 +147,8 @@ fn durability_change_event(before: &Record, after: &Record) -> Option<HaEvent> {
     })
 }
 
-fn transition_events(
-    observed: &Observed,
-    judgement: &Judgement,
-    before: Option<&Transition>,
-    after: &Record,
-) -> Vec<HaEvent> {
-    let events = match (before, &after.transition) {
+fn transition_event(observed: &Observed, judgement: &Judgement, after: &Record) -> Option<HaEvent> {
+    match (&observed.record.transition, &after.transition) {
         (None, Some(started)) => transition_started_event(observed, judgement, started),
         (
             Some(previous),
@@ -173,8 +167,7 @@ fn transition_events(
         }
         (Some(ended), None) => transition_ended_event(observed, judgement, ended, after),
         (Some(_), Some(_)) | (None, None) => None,
-    };
-    events.into_iter().collect()
+    }
 }
 
 fn instance_name_or_none(observed: &Observed, ordinal: Option<Ordinal>) -> String {
@@ -253,15 +246,7 @@ fn transition_ended_event(
                 rejection_reason(observed, judgement)
             ),
         ),
-        (
-            TransitionType::Reconfigure,
-            TransitionPhase::Fencing
-            | TransitionPhase::Demoting
-            | TransitionPhase::Removing
-            | TransitionPhase::Promoting,
-        ) => {
-            return None;
-        }
+        (TransitionType::Reconfigure, _) => return None,
     };
     Some(cluster_event(reason, message))
 }
@@ -273,27 +258,20 @@ fn acker_change_events(
     after: &Record,
 ) -> Vec<HaEvent> {
     let mut events = Vec::new();
-    for acker in after
-        .ackers
-        .iter()
-        .filter(|acker| !before.ackers.contains(acker))
-    {
-        events.push(instance_event(
-            acker.ordinal,
-            EventReason::InstanceRejoined,
-            format!(
-                "{} joined as a semi-sync replica.",
-                observed.name(acker.ordinal)
-            ),
-        ));
+    for acker in &after.ackers {
+        if !before.ackers.contains(acker) {
+            let name = observed.name(acker.ordinal);
+            let message = format!("{name} joined as a semi-sync replica.");
+            events.push(instance_event(
+                acker.ordinal,
+                EventReason::InstanceRejoined,
+                message,
+            ));
+        }
     }
     let changed_primary = before.primary_ordinal() != after.primary_ordinal();
-    for acker in before
-        .ackers
-        .iter()
-        .filter(|acker| after.acker(acker.ordinal).is_none())
-    {
-        if !changed_primary {
+    for acker in &before.ackers {
+        if !changed_primary && after.acker(acker.ordinal).is_none() {
             events.push(instance_event(
                 acker.ordinal,
                 EventReason::AckerRemoved,
@@ -328,7 +306,6 @@ pub(super) struct InstanceEventState {
     pvc_terminating: bool,
 }
 
-/// Returns the events for instance changes since the previous pass.
 pub(super) fn instance_change_events(
     observed: &Observed,
     reports: &[InstanceReport],
@@ -355,21 +332,26 @@ pub(super) fn instance_change_events(
             fenced: manual_fence::is_fenced(observed, report, &previous),
             pvc_terminating: has_data_on_terminating_pvc(observed, ordinal),
         };
+        let mut emit = |reason, message| events.push(instance_event(ordinal, reason, message));
         if state.situation == "ErrantUnproven" && previous.situation != "ErrantUnproven" {
-            events.push(instance_event(
-                ordinal,
-                EventReason::ErrantUnproven,
-                report.message.clone(),
-            ));
+            emit(EventReason::ErrantUnproven, report.message.clone());
         }
         if previous.cloning && !state.cloning && agent.is_some() && state.job_failure.is_none() {
-            events.push(instance_event(
-                ordinal,
-                EventReason::InstanceCloned,
-                format!("{name} finished cloning."),
-            ));
+            let message = format!("{name} finished cloning.");
+            emit(EventReason::InstanceCloned, message);
         }
-        events.extend(failure_events(ordinal, &name, &state, &previous));
+        if let Some(failure) = &state.job_failure
+            && state.job_failure != previous.job_failure
+        {
+            let message = format!("A background job failed on {name}: {failure}");
+            emit(EventReason::JobFailed, message);
+        }
+        if let Some(problem) = &state.pod_problem
+            && state.pod_problem != previous.pod_problem
+        {
+            let message = format!("Pod {name} is not running: {problem}");
+            emit(EventReason::InstanceTrouble, message);
+        }
         events.extend(pvcs::scale_down_event(observed, ordinal, &state, &previous));
         events.extend(pvcs::pvc_terminating_event(
             observed, ordinal, &state, &previous,
@@ -383,39 +365,6 @@ pub(super) fn instance_change_events(
         current_states.insert(ordinal, state);
     }
     *previous_states = current_states;
-    events
-}
-
-/// Reports a new background job failure or Pod problem.
-fn failure_events(
-    ordinal: Ordinal,
-    name: &str,
-    state: &InstanceEventState,
-    previous: &InstanceEventState,
-) -> Vec<HaEvent> {
-    let mut events = Vec::new();
-    if let Some(failure) = state
-        .job_failure
-        .as_ref()
-        .filter(|_| state.job_failure != previous.job_failure)
-    {
-        events.push(instance_event(
-            ordinal,
-            EventReason::JobFailed,
-            format!("A background job failed on {name}: {failure}"),
-        ));
-    }
-    if let Some(problem) = state
-        .pod_problem
-        .as_ref()
-        .filter(|_| state.pod_problem != previous.pod_problem)
-    {
-        events.push(instance_event(
-            ordinal,
-            EventReason::InstanceTrouble,
-            format!("Pod {name} is not running: {problem}"),
-        ));
-    }
     events
 }
 

@@ -12,7 +12,6 @@ fn pvc_name(observed: &Observed, ordinal: Ordinal, generation: u32) -> String {
     manifests::names::pvc(&observed.cluster, ordinal.0, generation)
 }
 
-/// Returns the event reason and message for a successful PVC action.
 pub(super) fn pvc_action_event(
     observed: &Observed,
     action: &Action,
@@ -30,13 +29,9 @@ pub(super) fn pvc_action_event(
                 || "Its GTID set is unknown.".to_owned(),
                 |gtids| format!("Its GTID set is {gtids}."),
             );
-            Some((
-                EventReason::VolumeKept,
-                format!(
-                    "PVC {name} was retained: {}. {contents}",
-                    reason.trim_end_matches('.')
-                ),
-            ))
+            let reason = reason.trim_end_matches('.');
+            let message = format!("PVC {name} was retained: {reason}. {contents}");
+            Some((EventReason::VolumeKept, message))
         }
         Action::ReusePvc {
             ordinal,

@@ -20,7 +20,7 @@ use crate::cluster::ha::managed_cluster::ManagedCluster;
 use crate::cluster::ha::metrics::ClusterMetrics;
 use crate::cluster::ha::notices::PublishedNotices;
 use crate::cluster::ha::status::now_seconds;
-use crate::context::{ResourceReport, object_reference};
+use crate::context::ResourceReport;
 
 /// What was last reported. A new leader starts from the stored status.
 #[derive(Default)]
@@ -58,15 +58,12 @@ impl EventReporter {
         let changes = self.change_events(cluster, metrics, decision, resources, stored, &reports);
         metrics.update_instances(observed, &reports);
         let context = &cluster.context;
-        let regarding = object_reference(&*results.base);
         for HaEvent { instance, event } in results.pending.events.iter().chain(&changes) {
-            context.events.publish(&regarding, event.clone());
+            context.publish(&*results.base, event.clone());
             let pod =
                 instance.and_then(|it| context.caches.pods.get(&cluster.key, &observed.name(it)));
             if let Some(pod) = pod {
-                context
-                    .events
-                    .publish(&object_reference(&*pod), event.clone());
+                context.publish(&*pod, event.clone());
             }
         }
     }

@@ -210,7 +210,6 @@ pub(super) fn is_changing_primary(record: &Record) -> bool {
     )
 }
 
-/// Converts to a gauge value, saturating on overflow.
 fn gauge_value(value: impl TryInto<i64>) -> i64 {
     value.try_into().unwrap_or(i64::MAX)
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 use katazuke_core::record::{Transition, TransitionPhase, TransitionType};
 use tokio::time::Instant;
 
-/// Times the transition steps of one cluster.
 #[derive(Debug, Default)]
 pub(crate) struct TransitionStepTimer {
     /// When the current step was recorded.

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Measures the write gaps of one cluster.
 #[derive(Debug, Default)]
 pub(crate) struct WriteGapTimer {
     /// When a recorded primary was last known to accept writes.

@@ -17,7 +17,6 @@ use crate::agents::ReachableAgent;
 use crate::cluster::ha::standby;
 use crate::model::ordinal::parse_ordinal;
 
-/// Returns the GTIDs that the agent reports on its volume.
 pub(crate) fn received_gtids(cluster: &str, agent: &ReachableAgent) -> Option<GtidSet> {
     convert_agent_state(cluster, &[], agent, 0).received()
 }

@@ -34,7 +34,7 @@ use super::observe::role_labels::RoleLabelCache;
 use crate::agents::AgentSnapshot;
 use crate::cluster::pvc_replacement;
 use crate::k8s::labels;
-use crate::k8s::ownership::orphan_cluster_uid;
+use crate::k8s::ownership::{controller, orphan_cluster_uid};
 use crate::model::adoption::{adoption_facts, is_adoption_requested};
 use crate::model::ordinal::parse_ordinal;
 use crate::model::pod_diagnosis;
@@ -42,7 +42,6 @@ use crate::model::pod_diagnosis::EventMessages;
 use crate::model::pvc_usage::{has_retention_annotation, is_cluster_pvc, own_and_adopted_uids};
 use crate::model::record::durability_from_api;
 
-/// The inputs from which a snapshot is built.
 pub(super) struct SnapshotInputs<'a> {
     pub cluster: &'a MySQLCluster,
     /// The parsed `status.ha`.
@@ -74,7 +73,6 @@ pub(super) struct SnapshotInputs<'a> {
     pub now_seconds: u64,
 }
 
-/// Builds the snapshot for one pass.
 pub(super) fn observe(inputs: &SnapshotInputs<'_>) -> Observed {
     let name = inputs.cluster.name_any();
     let replicas = u32::try_from(inputs.cluster.spec.replicas).unwrap_or(0);
@@ -353,9 +351,8 @@ fn observe_pod(inputs: &SnapshotInputs<'_>, ordinal: Ordinal, pod: &KubePod) -> 
 /// Describes the Pod's owner if the Pod does not belong to this cluster.
 fn foreign_pod_reason(cluster: &MySQLCluster, pod: &KubePod) -> Option<String> {
     let cluster_uid = cluster.metadata.uid.as_deref()?;
-    let mut owners = pod.owner_references().iter();
     let name = pod.name_any();
-    if let Some(owner) = owners.find(|owner| owner.controller == Some(true)) {
+    if let Some(owner) = controller(pod) {
         let other = format!("Pod {name} belongs to {} {}", owner.kind, owner.name);
         return (owner.uid != cluster_uid).then_some(other);
     }
@@ -383,7 +380,6 @@ pub(super) fn role_from_labels(pod: &KubePod) -> Option<Role> {
     }
 }
 
-/// Returns the Pod labels for a role.
 pub(super) fn labels_for_role(role: Option<Role>) -> &'static [(&'static str, &'static str)] {
     use manifests::labels::{READS, ROLE, ROLE_PRIMARY, ROLE_REPLICA};
     match role {
@@ -407,12 +403,8 @@ fn is_node_out_of_service(inputs: &SnapshotInputs<'_>, pod: &KubePod) -> bool {
     let Some(node) = node.and_then(inputs.node) else {
         return false;
     };
-    let taints = node.spec.as_ref().and_then(|spec| spec.taints.as_ref());
-    taints.is_some_and(|taints| {
-        taints
-            .iter()
-            .any(|taint| taint.key == labels::OUT_OF_SERVICE_TAINT)
-    })
+    let mut taints = node.spec.iter().flat_map(|spec| &spec.taints).flatten();
+    taints.any(|taint| taint.key == labels::OUT_OF_SERVICE_TAINT)
 }
 
 #[cfg(test)]

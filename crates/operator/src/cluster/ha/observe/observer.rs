@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::role_labels::RoleLabelCache;
 use super::{SnapshotInputs, observe};
-use crate::agents::{AgentPool, AgentSnapshot};
+use crate::agents::{AgentPool, AgentSnapshot, saturating_millis};
 use crate::cluster::ha::act::{ActionOutcome, ExecutedAction};
 use crate::cluster::ha::managed_cluster::ManagedCluster;
 use crate::cluster::ha::status::now_seconds;
@@ -51,14 +51,8 @@ impl Observer {
             record: record.clone(),
             agent_snapshots,
             milliseconds_without_link: agents.milliseconds_without_link(Instant::now()),
-            pods: caches
-                .pods
-                .is_synced()
-                .then(|| caches.pods.for_cluster(&cluster.key)),
-            pvcs: caches
-                .pvcs
-                .is_synced()
-                .then(|| caches.pvcs.for_cluster(&cluster.key)),
+            pods: caches.pods.for_cluster_if_synced(&cluster.key),
+            pvcs: caches.pvcs.for_cluster_if_synced(&cluster.key),
             slices: caches.endpoint_slices.for_cluster(&cluster.key),
             node: &|name| caches.node(name),
             is_outdated: &|ordinal, pod| {
@@ -66,10 +60,7 @@ impl Observer {
                 let generation = record.generation(ordinal);
                 spec.is_some_and(|spec| spec.is_outdated(ordinal, generation, pod))
             },
-            storage: resources
-                .valid_spec
-                .as_ref()
-                .map(|it| &it.cluster().storage),
+            storage: resources.valid_spec.as_ref().map(|it| &it.cluster.storage),
             event_messages: &resources.event_messages,
             role_labels: &self.role_labels,
             waits: self.waits.elapsed(self.now_milliseconds()),
@@ -108,6 +99,6 @@ impl Observer {
     }
 
     fn now_milliseconds(&self) -> u64 {
-        u64::try_from(self.started_at.elapsed().as_millis()).unwrap_or(u64::MAX)
+        saturating_millis(self.started_at.elapsed())
     }
 }

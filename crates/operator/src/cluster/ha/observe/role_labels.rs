@@ -10,7 +10,6 @@ use kube::ResourceExt;
 
 use super::role_from_labels;
 
-/// The role last written to each instance's Pod.
 #[derive(Debug, Default)]
 pub(crate) struct RoleLabelCache(BTreeMap<Ordinal, WrittenRoleLabel>);
 
@@ -22,7 +21,6 @@ struct WrittenRoleLabel {
 }
 
 impl RoleLabelCache {
-    /// Records a written role and the resulting resource version.
     pub(crate) fn record_write(
         &mut self,
         observed: &Observed,
@@ -30,21 +28,16 @@ impl RoleLabelCache {
         role: Option<Role>,
         version: Option<&str>,
     ) {
-        let pod_uid = observed
-            .instances
-            .get(&ordinal)
-            .and_then(|instance| instance.pod.present());
-        let version = version.and_then(|version| version.parse().ok());
-        if let (Some(pod_uid), Some(version)) = (pod_uid, version) {
-            let pod_uid = pod_uid.uid.clone();
-            self.0.insert(
-                ordinal,
-                WrittenRoleLabel {
-                    pod_uid,
-                    role,
-                    version,
-                },
-            );
+        if let Some(instance) = observed.instances.get(&ordinal)
+            && let Some(pod) = instance.pod.present()
+            && let Some(version) = version.and_then(|version| version.parse().ok())
+        {
+            let written = WrittenRoleLabel {
+                pod_uid: pod.uid.clone(),
+                role,
+                version,
+            };
+            self.0.insert(ordinal, written);
         }
     }
 

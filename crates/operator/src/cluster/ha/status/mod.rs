@@ -11,7 +11,7 @@ use k8s_openapi::jiff::Timestamp;
 use katazuke_core::conditions::{self, Condition, InstanceReport};
 use katazuke_core::observed::{ClientAccess, Role, Seen, UnusedPvc};
 use katazuke_core::{Observed, Plan, pending_scale_down_reason, retention_seconds};
-use kube::api::{Patch, PatchParams};
+use kube::api::Patch;
 use kube::{Api, Client, ResourceExt};
 use manifests::FieldManager;
 use serde_json::json;
@@ -23,30 +23,24 @@ use super::notices::PublishedNotices;
 use crate::context::ResourceReport;
 use crate::context::backup::BackupReport;
 use crate::k8s::merge::merge_patch;
+use crate::k8s::params::patch_params;
 use crate::model::record::RecordParseError;
 
 /// The situation reported for an invalid HA record. It is not a `Situation` variant, because
 /// `judge` only receives valid records.
 pub(super) const RECORD_UNREADABLE: &str = "RecordUnreadable";
 
-/// The inputs from which the status is built.
 pub(super) struct StatusInputs<'a> {
     pub decision: &'a PassDecision,
-    /// The results of the resources task.
     pub resources: &'a ResourceReport,
-    /// The results of the backup task.
     pub backup: &'a BackupReport,
-    /// The current warnings and the latest repairs.
     pub notices: &'a PublishedNotices,
-    /// The switchover completed in this pass, if any.
     pub switchover: Option<PrimaryChangeStatus>,
-    /// The failover completed in this pass, if any.
     pub failover: Option<PrimaryChangeStatus>,
     /// The first rejected or failed action, which explains a lack of progress.
     pub failure_message: Option<String>,
 }
 
-/// Builds the desired status from this pass and the previous status.
 pub(super) fn build_status(
     inputs: &StatusInputs<'_>,
     previous: &MySQLClusterStatus,
@@ -179,10 +173,7 @@ pub(super) async fn patch_status(
     });
     let api: Api<MySQLCluster> =
         Api::namespaced(client.clone(), &base.namespace().unwrap_or_default());
-    let params = PatchParams {
-        field_manager: Some(FieldManager::Status.name().to_owned()),
-        ..PatchParams::default()
-    };
+    let params = patch_params(FieldManager::Status);
     match api
         .patch_status(&base.name_any(), &params, &Patch::Merge(patch))
         .await
@@ -378,7 +369,6 @@ pub(super) fn now() -> Time {
     Time(Timestamp::from_second(seconds).unwrap_or_default())
 }
 
-/// Returns the current Unix time.
 pub(super) fn now_seconds() -> u64 {
     u64::try_from(now().0.as_second()).unwrap_or_default()
 }

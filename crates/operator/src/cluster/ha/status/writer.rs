@@ -12,7 +12,7 @@ use crate::cluster::ha::error::PassError;
 use crate::cluster::ha::managed_cluster::ManagedCluster;
 use crate::cluster::ha::metrics::{ClusterMetrics, is_changing_primary};
 use crate::cluster::ha::notices::PublishedNotices;
-use crate::context::{ResourceReport, object_reference};
+use crate::context::ResourceReport;
 use crate::events::{ClusterEvent, EventReason};
 use crate::model::record::RecordParseError;
 
@@ -105,10 +105,7 @@ pub(in crate::cluster::ha) async fn report_invalid_record(
     if previous.situation != desired.situation {
         let message = desired.why.clone().unwrap_or_default();
         let event = ClusterEvent::new(EventReason::RecordUnreadable, message);
-        cluster
-            .context
-            .events
-            .publish(&object_reference(&*base), event);
+        cluster.context.publish(&*base, event);
     }
     if let Err(error) = cluster.write_status(&base, &desired).await {
         tracing::warn!(%error, "failed to report the invalid HA record");

@@ -14,7 +14,6 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::NamespaceResourceScope;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Resource, ResourceExt};
 use manifests::{ConflictPolicy, FieldManager, field_manager};
@@ -32,8 +31,9 @@ use crate::k8s::conflict::{
     ADMISSION_MANAGER, ApplyConflict, ConflictingField, conflicting_fields, last_external_manager,
     last_manager_sentence,
 };
-use crate::k8s::labels;
+use crate::k8s::ownership::controller;
 use crate::k8s::write_limits::ObjectPath;
+use crate::k8s::{Namespaced, labels};
 use name_conflicts::get_checking_name_conflict;
 
 /// How long to wait before trying to apply a yielded field again.
@@ -53,12 +53,21 @@ struct LastWrite {
     at: Instant,
 }
 
-/// The fields that differed from the desired state.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct FieldDrift {
     pub fields: Vec<String>,
     /// The last external field manager, if `managedFields` lists one.
     pub last_manager: Option<String>,
+}
+
+impl FieldDrift {
+    pub(super) fn of(written: &impl ResourceExt, fields: Vec<String>) -> Self {
+        let last_manager = last_external_manager(written.managed_fields()).map(str::to_owned);
+        Self {
+            fields,
+            last_manager,
+        }
+    }
 }
 
 /// Applies objects, and remembers the results of earlier requests by kind and name.
@@ -70,60 +79,37 @@ pub(super) struct Applier {
 }
 
 impl Applier {
-    /// Checks an object for a name conflict and applies it.
-    pub(super) async fn reconcile_object<K>(
+    pub(super) async fn reconcile_object<K: Namespaced + Serialize>(
         &mut self,
         pass: Pass<'_>,
         manager: FieldManager,
         desired: &K,
         cached: Option<Arc<K>>,
-    ) -> Result<(), ReconcileError>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
-            + Serialize
-            + DeserializeOwned
-            + Clone
-            + Debug,
-    {
+    ) -> Result<(), ReconcileError> {
         let live = get_checking_name_conflict(pass, desired, cached).await?;
         self.apply_and_report(pass, manager, desired, live).await
     }
 
-    /// Applies an object and reports the outcome.
-    pub(super) async fn apply_and_report<K>(
+    pub(super) async fn apply_and_report<K: Namespaced + Serialize>(
         &mut self,
         pass: Pass<'_>,
         manager: FieldManager,
         desired: &K,
         live: Option<Arc<K>>,
-    ) -> Result<(), ReconcileError>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
-            + Serialize
-            + DeserializeOwned
-            + Clone
-            + Debug,
-    {
+    ) -> Result<(), ReconcileError> {
         let applied = self.apply(pass, manager, desired, live).await?;
         report_outcome(pass, kind::<K>(), &desired.name_any(), &applied);
         Ok(())
     }
 
     /// Applies an object if any of the operator's fields differ from the desired state.
-    pub(super) async fn apply<K>(
+    pub(super) async fn apply<K: Namespaced + Serialize>(
         &mut self,
         pass: Pass<'_>,
         manager: FieldManager,
         desired: &K,
         live: Option<Arc<K>>,
-    ) -> Result<ApplyOutcome, ReconcileError>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
-            + Serialize
-            + DeserializeOwned
-            + Clone
-            + Debug,
-    {
+    ) -> Result<ApplyOutcome, ReconcileError> {
         let kind: &'static str = kind::<K>();
         let name = desired.name_any();
         let object = format!("{kind} {name}");
@@ -179,11 +165,7 @@ impl Applier {
         }
         let (applied, conflicts) = request.apply(self, value).await?;
         request.release_legacy_managers(&applied).await?;
-        let last_manager = last_external_manager(applied.managed_fields()).map(str::to_owned);
-        let drift = FieldDrift {
-            fields,
-            last_manager,
-        };
+        let drift = FieldDrift::of(&applied, fields);
         if same_spec {
             self.reverted_drift.insert(request.object, drift.clone());
         }
@@ -195,7 +177,6 @@ impl Applier {
         })
     }
 
-    /// Returns the unresolved field conflicts.
     pub(super) fn conflicts(&self) -> impl Iterator<Item = &ApplyConflict> {
         self.yielded.values().map(|yielded| &yielded.conflict)
     }
@@ -218,15 +199,9 @@ impl Applier {
     fn record_yielded(&mut self, object: &str, digest: &str, mut conflict: ApplyConflict) {
         let previous = self.yielded.remove(object);
         let unresolved = previous.filter(|previous| previous.digest == digest);
-        for conflicting in unresolved
-            .into_iter()
-            .flat_map(|previous| previous.conflict.fields)
-        {
-            if conflict
-                .fields
-                .iter()
-                .all(|other| other.field != conflicting.field)
-            {
+        for conflicting in unresolved.into_iter().flat_map(|it| it.conflict.fields) {
+            let mut known = conflict.fields.iter();
+            if known.all(|other| other.field != conflicting.field) {
                 conflict.fields.push(conflicting);
             }
         }
@@ -250,12 +225,10 @@ impl Applier {
     }
 }
 
-/// The outcome of applying an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum ApplyOutcome {
     /// Nothing was written.
     Unchanged,
-    /// The object was missing and was created.
     Created,
     /// The desired state changed and the object was updated.
     Updated(FieldDrift),
@@ -287,7 +260,6 @@ where
     }
 }
 
-/// Publishes the Events for an apply outcome and counts field conflicts.
 pub(super) fn report_outcome(pass: Pass<'_>, kind: &str, name: &str, applied: &ApplyOutcome) {
     let emit = |reason: EventReason, note: String| pass.publish(ClusterEvent::new(reason, note));
     match applied {
@@ -330,7 +302,6 @@ fn revert_message(kind: &str, name: &str, drift: &FieldDrift) -> String {
     format!("Reverted an external change to {fields} of {kind} {name}.{manager_note}{hint}")
 }
 
-/// A server-side apply request for one object.
 struct ApplyRequest<K> {
     api: Api<K>,
     kind: &'static str,
@@ -394,7 +365,6 @@ impl<K: Resource<DynamicType = ()> + DeserializeOwned + Serialize + Clone + Debu
             .await
     }
 
-    /// Groups conflicting fields by their resolution.
     fn group_conflicts(
         &self,
         fields: &[ConflictingField],
@@ -439,11 +409,7 @@ impl<K: Resource<DynamicType = ()> + DeserializeOwned + Serialize + Clone + Debu
                 "apiVersion": K::api_version(&()), "kind": K::kind(&()),
                 "metadata": {"name": self.name, "uid": applied.uid()},
             });
-            let params = PatchParams::apply(manager);
-            let released = self
-                .api
-                .patch(&self.name, &params, &Patch::Apply(&empty_patch))
-                .await;
+            let released = self.patch(&empty_patch, &PatchParams::apply(manager)).await;
             released.map_err(|error| self.api_error(error))?;
         }
         Ok(())
@@ -480,10 +446,7 @@ fn foreign_controller<K: ResourceExt>(live: &K, desired: &K) -> Option<String> {
         .owner_references()
         .first()
         .map(|owner| owner.uid.as_str());
-    let controller = live
-        .owner_references()
-        .iter()
-        .find(|owner| owner.controller == Some(true))?;
+    let controller = controller(live)?;
     let other = cluster_uid.is_some_and(|cluster_uid| cluster_uid != controller.uid);
     other.then(|| format!("{} {}", controller.kind, controller.name))
 }

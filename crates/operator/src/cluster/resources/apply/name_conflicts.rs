@@ -3,19 +3,18 @@
 //! The first cluster keeps the object, regardless of field ownership. Objects of other
 //! applications, such as a Helm chart's MySQL of the same name, are left alone too.
 
-use std::fmt::Debug;
 use std::sync::Arc;
 
 use api::MySQLCluster;
-use k8s_openapi::NamespaceResourceScope;
-use kube::{Api, Resource, ResourceExt};
+use kube::{Api, ResourceExt};
 use manifests::{FieldManager, labels, names};
-use serde::de::DeserializeOwned;
 
 use super::kind;
 use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::pass::Pass;
+use crate::k8s::Namespaced;
 use crate::k8s::cache::{Cache, ClusterKey};
+use crate::k8s::ownership::controller;
 use crate::model::record::is_bootstrapped;
 
 /// Returns the name of another existing cluster that controls `object`, or that its labels identify
@@ -25,8 +24,7 @@ fn other_owning_cluster<K: ResourceExt>(
     object: &K,
     cluster_uid: &str,
 ) -> Option<String> {
-    let mut owners = object.owner_references().iter();
-    let (name, uid) = match owners.find(|owner| owner.controller == Some(true)) {
+    let (name, uid) = match controller(object) {
         Some(owner) if owner.kind == api::KIND => (&owner.name, &owner.uid),
         Some(_) => return None,
         None => {
@@ -58,17 +56,11 @@ fn belongs_to_other_application<K: ResourceExt>(object: &K) -> bool {
 /// Returns the existing object with the desired name, or fails if it belongs to another cluster
 /// or application. A cache miss is checked against the API server, because only labeled objects
 /// are cached.
-pub(crate) async fn get_checking_name_conflict<K>(
+pub(crate) async fn get_checking_name_conflict<K: Namespaced>(
     pass: Pass<'_>,
     desired: &K,
     cached: Option<Arc<K>>,
-) -> Result<Option<Arc<K>>, ReconcileError>
-where
-    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
-        + DeserializeOwned
-        + Clone
-        + Debug,
-{
+) -> Result<Option<Arc<K>>, ReconcileError> {
     let name = desired.name_any();
     let live = if let Some(cached) = cached {
         Some(cached)

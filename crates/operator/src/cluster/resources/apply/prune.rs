@@ -3,14 +3,11 @@
 //! Pods and PVCs have their own rules and are not pruned.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Debug;
 use std::sync::Arc;
 
-use k8s_openapi::NamespaceResourceScope;
 use kube::api::{DeleteParams, Preconditions};
-use kube::{Api, Resource, ResourceExt};
+use kube::{Api, ResourceExt};
 use manifests::names;
-use serde::de::DeserializeOwned;
 
 use super::kind;
 use crate::cluster::resources::error::ReconcileError;
@@ -18,6 +15,7 @@ use crate::cluster::resources::game_days;
 use crate::cluster::resources::owned_objects::OwnedObjects;
 use crate::cluster::resources::pass::Pass;
 use crate::events::{ClusterEvent, EventReason};
+use crate::k8s::Namespaced;
 use crate::k8s::ownership::is_owned_by;
 use crate::model::validated_spec::ValidatedSpec;
 
@@ -44,12 +42,7 @@ pub(crate) async fn prune_objects(
         secrets.push(names::game_day_secret(name));
     }
     let archiver = cluster.backup.as_ref().map(|_| names::archiver(name));
-    secrets.extend(
-        cluster
-            .backup
-            .as_ref()
-            .map(|_| names::backup_tls_secret(name)),
-    );
+    secrets.extend(archiver.as_ref().map(|_| names::backup_tls_secret(name)));
     let services = services.into_iter().chain(archiver.clone());
     let pdb = objects.desired_pdb(valid_spec).map(|pdb| pdb.name_any());
     let config = manifests::config_map(cluster).name_any();
@@ -66,17 +59,11 @@ pub(crate) async fn prune_objects(
 }
 
 /// Deletes the owned objects whose names are not in `desired`.
-async fn prune_except<K>(
+async fn prune_except<K: Namespaced>(
     pass: Pass<'_>,
     cached: &BTreeMap<String, Arc<K>>,
     desired: impl IntoIterator<Item = String>,
-) -> Result<(), ReconcileError>
-where
-    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
-        + DeserializeOwned
-        + Clone
-        + Debug,
-{
+) -> Result<(), ReconcileError> {
     let desired: BTreeSet<String> = desired.into_iter().collect();
     let mut outcome = Ok(());
     for (name, object) in cached.iter().filter(|(name, _)| !desired.contains(*name)) {
@@ -100,17 +87,11 @@ where
 }
 
 /// Deletes the object if it still has this UID and belongs to the cluster.
-async fn delete_if_owned<K>(
+async fn delete_if_owned<K: Namespaced>(
     pass: Pass<'_>,
     name: &str,
     uid: Option<String>,
-) -> Result<bool, ReconcileError>
-where
-    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
-        + DeserializeOwned
-        + Clone
-        + Debug,
-{
+) -> Result<bool, ReconcileError> {
     let to_error = |verb: &'static str, source: kube::Error| {
         ReconcileError::api(verb, kind::<K>(), name, source)
     };

@@ -3,29 +3,25 @@
 //! cluster is being deleted.
 
 use std::collections::BTreeMap;
-use std::fmt::Debug;
 use std::sync::Arc;
 
 use api::MySQLCluster;
+use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
-use k8s_openapi::{ByteString, NamespaceResourceScope};
 use kube::api::{Patch, PatchParams};
-use kube::{Api, Resource, ResourceExt};
+use kube::{Api, ResourceExt};
 use manifests::field_manager::main_manager;
 use manifests::{ValidatedCluster, labels};
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::{FieldDrift, kind, revert_message};
+use super::{ApplyOutcome, FieldDrift, kind, report_outcome};
 use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::owned_objects::OwnedObjects;
 use crate::cluster::resources::pass::Pass;
-use crate::events::{ClusterEvent, EventReason};
-use crate::k8s::conflict::last_external_manager;
+use crate::k8s::Namespaced;
 use crate::k8s::ownership::{is_created_by, is_owned_by};
 use crate::model::validated_spec::ValidatedSpec;
 
-/// The keys and values of a Secret.
 pub(crate) type SecretData = BTreeMap<String, ByteString>;
 
 /// A merge patch and the paths of the fields that it restores.
@@ -53,7 +49,6 @@ impl RepairPatch {
         repair
     }
 
-    /// Also restores these Secret keys.
     pub(crate) fn with_secret_data(mut self, data: &SecretData) -> Self {
         if !data.is_empty() {
             self.patch["data"] = json!(data);
@@ -65,31 +60,18 @@ impl RepairPatch {
 }
 
 /// Sends the patch, unless it is empty, and publishes an Event.
-pub(crate) async fn apply_repair<K>(
+pub(crate) async fn apply_repair<K: Namespaced>(
     pass: Pass<'_>,
     live: &K,
     repair: RepairPatch,
-) -> Result<(), ReconcileError>
-where
-    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
-        + Clone
-        + Debug
-        + DeserializeOwned,
-{
+) -> Result<(), ReconcileError> {
     let RepairPatch { mut patch, fields } = repair;
     if fields.is_empty() {
         return Ok(());
     }
     let kind = kind::<K>();
     let name = live.name_any();
-    if let Some(delay) = pass.write_delay(live) {
-        return Err(ReconcileError::RateLimited {
-            kind,
-            name,
-            fields,
-            delay,
-        });
-    }
+    pass.check_write_limit(live, &fields)?;
     patch["metadata"]["uid"] = json!(live.uid());
     patch["metadata"]["resourceVersion"] = json!(live.resource_version());
     let params = PatchParams {
@@ -101,17 +83,8 @@ where
         .patch(&name, &params, &Patch::Merge(patch))
         .await
         .map_err(|source| ReconcileError::api("restore missing fields of", kind, &name, source))?;
-    let last_manager = last_external_manager(repaired.managed_fields()).map(str::to_owned);
-    let note = revert_message(
-        kind,
-        &name,
-        &FieldDrift {
-            fields,
-            last_manager,
-        },
-    );
-    let event = ClusterEvent::new(EventReason::FieldPutBack, note);
-    pass.publish(event);
+    let drift = FieldDrift::of(&repaired, fields);
+    report_outcome(pass, kind, &name, &ApplyOutcome::Reverted(drift));
     Ok(())
 }
 

@@ -15,7 +15,6 @@ pub(crate) struct UpdateLoop {
     drift: Option<FieldDrift>,
 }
 
-/// Returns this cluster's update loops.
 pub(crate) fn find(pass: Pass<'_>, applier: &Applier) -> Vec<UpdateLoop> {
     let writes = &pass.context.metrics.writes;
     let all = writes.objects_at_limit(&pass.key.namespace, Instant::now());

@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Pod;
-use kube::api::{DeleteParams, PostParams, Preconditions};
 use kube::{Api, ResourceExt};
 use manifests::{FieldManager, ValidatedCluster, image_check};
 
@@ -14,6 +13,7 @@ use crate::cluster::resources::pass::Pass;
 use crate::cluster::resources::report::ReconciledState;
 use crate::cluster::resources::spec_review::SpecReview;
 use crate::k8s::ownership::is_owned_by;
+use crate::k8s::params::{delete_if_same_uid, post_params};
 use crate::model::image_history::{ImageHistory, ImageStep, InstanceImage, Series};
 use crate::model::pod_diagnosis::{EventMessages, diagnose_pod};
 use crate::model::validated_spec::ValidatedSpec;
@@ -95,18 +95,12 @@ pub(crate) async fn reconcile_image_check(
         (Some(pod), Some(desired)) if checks(&pod, desired) => return Ok(()),
         (Some(pod), _) if pod.metadata.deletion_timestamp.is_some() => return Ok(()),
         (Some(pod), _) => {
-            let params = DeleteParams::default().preconditions(Preconditions {
-                uid: pod.uid(),
-                resource_version: None,
-            });
+            let params = delete_if_same_uid(&*pod);
             ("delete", api.delete(&name, &params).await.map(drop))
         }
         (None, Some(desired)) => {
             let pod = image_check::pod(desired, &pass.context.agent_image);
-            let params = PostParams {
-                dry_run: false,
-                field_manager: Some(FieldManager::Pods.name().to_owned()),
-            };
+            let params = post_params(FieldManager::Pods);
             ("create", api.create(&params, &pod).await.map(drop))
         }
     };

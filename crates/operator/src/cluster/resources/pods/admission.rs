@@ -100,10 +100,6 @@ async fn create_in_dry_run(pass: Pass<'_>, pod: &Pod) -> Result<Option<String>, 
             return Ok(Some(status.message.clone()));
         }
     }
-    Err(ReconcileError::api(
-        "validate the changed",
-        "Pod",
-        &pod.name_any(),
-        error,
-    ))
+    let verb = "validate the changed";
+    Err(ReconcileError::api(verb, "Pod", &pod.name_any(), error))
 }

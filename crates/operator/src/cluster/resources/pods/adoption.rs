@@ -2,7 +2,6 @@
 
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use katazuke_core::storage::terminating_pvc::retain_pv_command;
-use kube::api::{DeleteParams, Preconditions};
 use kube::{Api, ResourceExt};
 
 use crate::cluster::resources::apply::kind;
@@ -10,6 +9,7 @@ use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::pass::Pass;
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::ownership::orphan_cluster_uid;
+use crate::k8s::params::delete_if_unchanged;
 use crate::model::pvc_usage::{own_and_adopted_uids, terminating_pvc_of};
 
 /// Deletes a Pod left by the adopted cluster, whose name and PVC the new Pod needs.
@@ -43,10 +43,7 @@ pub(crate) async fn delete_adopted_cluster_pod(
     };
     ensure_no_terminating_pvc(pass, &pod).await?;
     // The resource version precondition protects a Pod that has since gained an owner.
-    let params = DeleteParams::default().preconditions(Preconditions {
-        uid: pod.uid(),
-        resource_version: pod.resource_version(),
-    });
+    let params = delete_if_unchanged(&pod);
     match api.delete(&name, &params).await {
         Ok(_) => {}
         Err(kube::Error::Api(status)) if status.code == 404 => return Ok(()),

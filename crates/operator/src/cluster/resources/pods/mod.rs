@@ -8,7 +8,7 @@ pub(super) mod pending_reasons;
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::Pod;
-use kube::api::{Patch, PatchParams};
+use kube::api::Patch;
 use kube::{Api, ResourceExt};
 use manifests::FieldManager;
 use manifests::labels::{SAFE_TO_EVICT, SAFE_TO_EVICT_BY_DEFAULT};
@@ -21,6 +21,7 @@ use super::owned_objects::OwnedObjects;
 use super::pass::Pass;
 use crate::cluster::label_repair;
 use crate::k8s::ownership::is_created_by;
+use crate::k8s::params::patch_params;
 use crate::model::ordinal::parse_ordinal;
 use crate::model::validated_spec::ValidatedSpec;
 use adoption::delete_adopted_cluster_pod;
@@ -68,10 +69,7 @@ async fn update_safe_to_evict(
     }
     let metadata = json!({"annotations": annotations, "resourceVersion": pod.resource_version()});
     let patch = Patch::Merge(json!({"metadata": metadata}));
-    let params = PatchParams {
-        field_manager: Some(FieldManager::Pods.name().to_owned()),
-        ..PatchParams::default()
-    };
+    let params = patch_params(FieldManager::Pods);
     let api: Api<Pod> = pass.api();
     match api.patch(&pod.name_any(), &params, &patch).await {
         // The Pod's change triggers another pass.
@@ -89,14 +87,8 @@ async fn restore_pod_labels(
 ) -> Result<(), ReconcileError> {
     let kind = kind::<Pod>();
     let name = pod.name_any();
-    if let Some(delay) = pass.write_delay(pod) {
-        return Err(ReconcileError::RateLimited {
-            kind,
-            name,
-            fields: drifted.keys().cloned().collect(),
-            delay,
-        });
-    }
+    let fields: Vec<String> = drifted.keys().cloned().collect();
+    pass.check_write_limit(pod, &fields)?;
     let api: Api<Pod> = pass.api();
     let to_error = |source| ReconcileError::api("label", kind, &name, source);
     // The cache does not store `managedFields`.

@@ -3,7 +3,7 @@
 
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
-use kube::api::{Patch, PatchParams};
+use kube::api::Patch;
 use kube::{Api, Client, ResourceExt};
 use manifests::{AppCredentials, FieldManager, ValidatedCluster, app_secret, names};
 use serde_json::json;
@@ -15,6 +15,7 @@ use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::owned_objects::OwnedObjects;
 use crate::cluster::resources::pass::Pass;
 use crate::events::{ClusterEvent, EventReason};
+use crate::k8s::params::patch_params;
 use crate::model::pvc_usage::own_and_adopted_uids;
 use crate::model::secrets::secret_value;
 use crate::model::validated_spec::ValidatedSpec;
@@ -110,10 +111,7 @@ async fn patch_ca_certificate(
     let name = names::app_secret(&cluster.name);
     let api: Api<Secret> = Api::namespaced(client.clone(), &cluster.namespace);
     let patch = json!({"data": {layout::TLS_CA: ByteString(ca_certificate.as_bytes().to_vec())}});
-    let params = PatchParams {
-        field_manager: Some(FieldManager::Secrets.name().to_owned()),
-        ..PatchParams::default()
-    };
+    let params = patch_params(FieldManager::Secrets);
     match api.patch(&name, &params, &Patch::Merge(patch)).await {
         Ok(_) => Ok(()),
         Err(source) => Err(ReconcileError::api("update", "Secret", &name, source)),
@@ -245,24 +243,18 @@ pub(crate) fn validate_secret(secret: &Secret) -> Result<(), ReconcileError> {
             .iter()
             .any(|own| user.starts_with(own))
     {
-        return Err(invalid(
-            "user",
-            format!("is {user}, a reserved account name"),
-        ));
+        let reason = format!("is {user}, a reserved account name");
+        return Err(invalid("user", reason));
     }
     value("password", MAX_PASSWORD_LENGTH)?;
     let database = value("database", MAX_DATABASE_LENGTH)?;
     if SYSTEM_DATABASES.contains(&database.to_lowercase().as_str()) {
-        return Err(invalid(
-            "database",
-            format!("is {database}, a MySQL system database"),
-        ));
+        let reason = format!("is {database}, a MySQL system database");
+        return Err(invalid("database", reason));
     }
     if database.ends_with(' ') || database.contains(['/', '\\', '.']) {
-        return Err(invalid(
-            "database",
-            "contains /, \\ or ., or ends in a space".to_owned(),
-        ));
+        let reason = "contains /, \\ or ., or ends in a space".to_owned();
+        return Err(invalid("database", reason));
     }
     Ok(())
 }

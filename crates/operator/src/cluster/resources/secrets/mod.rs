@@ -9,7 +9,6 @@ mod user_provided;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Secret;
-use kube::api::PostParams;
 use kube::{Api, Client, ResourceExt};
 use manifests::{FieldManager, KeyPair, ValidatedCluster};
 use time::OffsetDateTime;
@@ -21,7 +20,8 @@ use super::pass::Pass;
 use super::tls::ca::{CaSecret, check_ca_expiry};
 use super::tls::server_certificate::plan_server_tls;
 use super::tls::{Issuer, reconcile_certificates};
-use crate::k8s::ownership::orphan_cluster_uid;
+use crate::k8s::ownership::{controller, is_trusted, orphan_cluster_uid};
+use crate::k8s::params::post_params;
 use crate::model::pvc_usage::own_and_adopted_uids;
 use crate::model::validated_spec::ValidatedSpec;
 use crate::pki::CertificateAndKey;
@@ -78,7 +78,6 @@ impl Secrets {
     }
 }
 
-/// Reads a Secret from the API server.
 pub(super) async fn fetch_secret(
     client: &Client,
     cluster: &ValidatedCluster,
@@ -90,34 +89,27 @@ pub(super) async fn fetch_secret(
         .map_err(|source| ReconcileError::api("read", "Secret", name, source))
 }
 
-/// Accepts a Secret only if this cluster or the adopted one created it. Any other Secret has a key
-/// known to a third party, or serves another purpose. A Secret without a controller is identified
-/// by its cluster UID label.
+/// Fails unless [`is_trusted`] accepts the Secret.
 pub(super) fn check_ownership<'a>(
     secret: &'a Secret,
     uids: &[&str],
 ) -> Result<&'a Secret, ReconcileError> {
-    let name = secret.name_any();
-    let mut owners = secret.owner_references().iter();
-    if let Some(owner) = owners.find(|owner| owner.controller == Some(true)) {
-        return if uids.first() == Some(&owner.uid.as_str()) {
-            Ok(secret)
-        } else {
-            Err(ReconcileError::ForeignOwner {
-                kind: "Secret",
-                name,
-                owner: format!("{} {} ({})", owner.kind, owner.name, owner.uid),
-            })
-        };
+    if is_trusted(secret, uids) {
+        return Ok(secret);
     }
-    match orphan_cluster_uid(secret) {
-        Some(creator_uid) if uids.contains(&creator_uid) => Ok(secret),
-        creator_uid => Err(ReconcileError::UnownedSecret {
+    let name = secret.name_any();
+    Err(match controller(secret) {
+        Some(owner) => ReconcileError::ForeignOwner {
+            kind: "Secret",
+            name,
+            owner: format!("{} {} ({})", owner.kind, owner.name, owner.uid),
+        },
+        None => ReconcileError::UnownedSecret {
             name,
             namespace: secret.namespace().unwrap_or_default(),
-            creator_uid: creator_uid.map(str::to_owned),
-        }),
-    }
+            creator_uid: orphan_cluster_uid(secret).map(str::to_owned),
+        },
+    })
 }
 
 /// Creates a Secret, or returns the existing one.
@@ -130,10 +122,7 @@ pub(super) async fn create_or_get(
     let to_error = |verb: &'static str, source: kube::Error| {
         ReconcileError::api(verb, "Secret", &name, source)
     };
-    let params = PostParams {
-        field_manager: Some(FieldManager::Secrets.name().to_owned()),
-        ..PostParams::default()
-    };
+    let params = post_params(FieldManager::Secrets);
     match api.create(&params, &desired).await {
         Ok(created) => Ok(created),
         Err(kube::Error::Api(status)) if status.reason == "AlreadyExists" => {

@@ -16,10 +16,8 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 const TLS_FIELD: &str = "spec.tls.secretName";
 
-/// A referenced Secret that does not exist.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct MissingSecret {
-    /// The spec field that references it.
     pub field: &'static str,
 
     pub secret: String,
@@ -61,7 +59,6 @@ pub(crate) async fn find_missing_secrets(
     Ok(missing)
 }
 
-/// Builds the `ReferencesResolved` condition.
 pub(crate) fn condition(missing: &[MissingSecret]) -> Condition {
     let describe = |missing: &MissingSecret| {
         let MissingSecret {

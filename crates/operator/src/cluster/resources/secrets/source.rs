@@ -13,6 +13,7 @@ use super::fetch_secret;
 use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::owned_objects::OwnedObjects;
 use crate::cluster::resources::pass::Pass;
+use crate::model::record::stored_ha_record;
 use crate::model::secrets::secret_value;
 use crate::password::without_line_ending;
 
@@ -24,7 +25,7 @@ pub(crate) type SourceFiles = BTreeMap<&'static str, String>;
 
 /// `spec.source`, unless the cluster has been promoted.
 pub(crate) fn active_source(resource: &MySQLCluster) -> Option<&SourceSpec> {
-    let record = resource.status.as_ref().and_then(|it| it.ha.as_ref());
+    let record = stored_ha_record(resource);
     let is_promoted = record.is_some_and(|it| it.primary.is_some() && !it.standby);
     resource.spec.source.as_ref().filter(|_| !is_promoted)
 }

@@ -14,12 +14,13 @@ use wire::layout;
 
 use super::application;
 use crate::cluster::resources::error::ReconcileError;
+use crate::k8s::ownership::controller;
 use crate::model::secrets::secret_value;
 
 /// Whether the Secret was not created for any MySQLCluster.
 pub(crate) fn is_user_provided(secret: &Secret) -> bool {
-    match controller_kind(secret) {
-        Some(kind) => kind != api::KIND,
+    match controller(secret) {
+        Some(owner) => owner.kind != api::KIND,
         None => {
             secret.labels().get(labels::MANAGED_BY).map(String::as_str) != Some(labels::KATAZUKE)
         }
@@ -44,7 +45,7 @@ pub(crate) async fn validate_and_add_ca(
     let mut managers = secret.managed_fields().iter();
     let written_by_operator = managers.any(|entry| entry.manager.as_deref() == Some(field_manager));
     let is_externally_managed = (stored_ca.is_some() && !written_by_operator)
-        || controller_kind(&secret).is_some()
+        || controller(&*secret).is_some()
         || secret.immutable == Some(true);
     if is_externally_managed || stored_ca.as_deref() == Some(ca_certificate) {
         return Ok(());
@@ -57,19 +58,7 @@ pub(crate) async fn validate_and_add_ca(
         "data": {layout::TLS_CA: ByteString(ca_certificate.as_bytes().to_vec())},
     });
     let params = PatchParams::apply(field_manager);
-    match api.patch(&name, &params, &Patch::Apply(&desired)).await {
-        Ok(_) => Ok(()),
-        Err(source) => Err(ReconcileError::api(
-            "add ca.crt to",
-            "Secret",
-            &name,
-            source,
-        )),
-    }
-}
-
-fn controller_kind(secret: &Secret) -> Option<&str> {
-    let mut owners = secret.owner_references().iter();
-    let owner = owners.find(|owner| owner.controller == Some(true))?;
-    Some(owner.kind.as_str())
+    let patched = api.patch(&name, &params, &Patch::Apply(&desired)).await;
+    patched.map_err(|source| ReconcileError::api("add ca.crt to", "Secret", &name, source))?;
+    Ok(())
 }

@@ -8,7 +8,7 @@ pub(super) mod server_certificate;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Secret;
-use kube::api::{Patch, PatchParams};
+use kube::api::Patch;
 use kube::{Api, ResourceExt};
 use manifests::{
     FieldManager, ValidatedCluster, backup_tls_secret, game_day_secret, names, tls_secret,
@@ -26,14 +26,14 @@ use super::secrets::source::SourceFiles;
 use super::secrets::{check_ownership, fetch_secret, key_pair};
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::apply::is_applied;
-use crate::k8s::conflict::{last_external_manager, last_manager_sentence};
+use crate::k8s::conflict::last_manager_sentence;
+use crate::k8s::params::patch_params;
 use crate::model::pvc_usage::own_and_adopted_uids;
 use crate::model::secrets::{certificate_and_key, secret_value};
 use crate::model::validated_spec::ValidatedSpec;
 use crate::pki::{self, CertificateAndKey, PkiError, RenewalReason};
 use server_certificate::ServerTls;
 
-/// The inputs for signing a certificate.
 #[derive(Clone, Copy)]
 pub(super) struct Issuer<'a> {
     pub ca: &'a CertificateAndKey,
@@ -45,7 +45,6 @@ pub(super) struct Issuer<'a> {
     pub now: OffsetDateTime,
 }
 
-/// The subject of a certificate.
 #[derive(Clone, Copy)]
 enum CertificateSubject<'a> {
     /// An instance. Its Secret also holds the game day client certificate that it accepts.
@@ -53,7 +52,6 @@ enum CertificateSubject<'a> {
         ordinal: u32,
         game_day_certificate: Option<&'a str>,
     },
-    /// The game day controller.
     GameDays,
     /// The archiver and backup Jobs.
     Backup,
@@ -135,7 +133,6 @@ pub(super) async fn reconcile_certificates(
     outcome
 }
 
-/// Reconciles one certificate and publishes the resulting Events.
 async fn reconcile_certificate(
     pass: Pass<'_>,
     applier: &mut Applier,
@@ -268,31 +265,15 @@ async fn remove_game_day_certificate(
 ) -> Result<ApplyOutcome, ReconcileError> {
     let name = stored.name_any();
     let fields = vec![format!(".data.{}", layout::TLS_GAMEDAY)];
-    if let Some(delay) = pass.write_delay(stored) {
-        return Err(ReconcileError::RateLimited {
-            kind: "Secret",
-            name,
-            fields,
-            delay,
-        });
-    }
+    pass.check_write_limit(stored, &fields)?;
     let api: Api<Secret> = pass.api();
     let patch = json!({
         "metadata": {"uid": stored.uid()},
         "data": {layout::TLS_GAMEDAY: null},
     });
-    let params = PatchParams {
-        field_manager: Some(FieldManager::Secrets.name().to_owned()),
-        ..PatchParams::default()
-    };
+    let params = patch_params(FieldManager::Secrets);
     match api.patch(&name, &params, &Patch::Merge(patch)).await {
-        Ok(patched) => {
-            let last_manager = last_external_manager(patched.managed_fields()).map(str::to_owned);
-            Ok(ApplyOutcome::Reverted(FieldDrift {
-                fields,
-                last_manager,
-            }))
-        }
+        Ok(patched) => Ok(ApplyOutcome::Reverted(FieldDrift::of(&patched, fields))),
         Err(source) => Err(ReconcileError::api("update", "Secret", &name, source)),
     }
 }

@@ -42,14 +42,7 @@ async fn set_pvc_role(
 ) -> Result<(), ReconcileError> {
     let kind = kind::<PersistentVolumeClaim>();
     let name = pvc.name_any();
-    if let Some(delay) = pass.write_delay(pvc) {
-        return Err(ReconcileError::RateLimited {
-            kind,
-            name,
-            fields: vec![role_labels::ROLE_LABEL_PATH.to_owned()],
-            delay,
-        });
-    }
+    pass.check_write_limit(pvc, &[role_labels::ROLE_LABEL_PATH.to_owned()])?;
     let api: Api<PersistentVolumeClaim> = pass.api();
     let uid = pvc.uid().unwrap_or_default();
     match role_labels::set_role_labels(&api, &name, &uid, &[(labels::ROLE, role)]).await {

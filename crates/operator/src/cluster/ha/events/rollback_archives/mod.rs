@@ -39,7 +39,6 @@ pub(crate) fn archives_by_instance(
         .collect()
 }
 
-/// Returns the archives that the status lists for an instance.
 pub(crate) fn archives_in_status<'a>(
     instances: &'a [InstanceStatus],
     name: &str,
@@ -107,13 +106,11 @@ pub(crate) struct RollbackArchiveChange {
     added: bool,
 }
 
-/// The inputs for archive events.
 pub(crate) struct ArchiveEventContext<'a> {
     pub observed: &'a Observed,
     pub namespace: &'a str,
     /// The current Unix time.
     pub now_seconds: u64,
-    /// The instances in the stored status.
     pub previous_instances: &'a [InstanceStatus],
 }
 
@@ -223,34 +220,17 @@ fn archive_added_message(
 ) -> String {
     let cluster = &context.observed.cluster;
     let namespace = context.namespace;
-    let contents = match (archive.gtids.is_empty(), archive.reason) {
-        (true, _) => {
-            "the last logs of its deleted data (no transactions were rolled back)".to_owned()
-        }
-        (false, wire::RollbackArchiveReason::Trim) => {
-            format!(
-                "rolled-back transactions {} (binary log truncation)",
-                truncate_gtids(&archive.gtids)
-            )
-        }
-        (false, wire::RollbackArchiveReason::Reclone) => {
-            format!(
-                "rolled-back transactions {} (re-clone)",
-                truncate_gtids(&archive.gtids)
-            )
-        }
-        (false, wire::RollbackArchiveReason::Discard) => {
-            format!(
-                "rolled-back transactions {} (found only in its relay logs)",
-                truncate_gtids(&archive.gtids)
-            )
-        }
-        (false, wire::RollbackArchiveReason::Unknown) => {
-            format!(
-                "rolled-back transactions {}",
-                truncate_gtids(&archive.gtids)
-            )
-        }
+    let method = match archive.reason {
+        wire::RollbackArchiveReason::Trim => " (binary log truncation)",
+        wire::RollbackArchiveReason::Reclone => " (re-clone)",
+        wire::RollbackArchiveReason::Discard => " (found only in its relay logs)",
+        wire::RollbackArchiveReason::Unknown => "",
+    };
+    let contents = if archive.gtids.is_empty() {
+        "the last logs of its deleted data (no transactions were rolled back)".to_owned()
+    } else {
+        let gtids = truncate_gtids(&archive.gtids);
+        format!("rolled-back transactions {gtids}{method}")
     };
     let retention = match context.observed.spec.keep_archive_seconds {
         0 => "indefinitely".to_owned(),
@@ -271,7 +251,6 @@ fn archive_missing_message(name: &str, archive: &api::RollbackArchiveStatus) -> 
     )
 }
 
-/// Returns the event message for a completed `DropArchive` command.
 pub(super) fn archive_expired_message(
     name: &str,
     gtids: &GtidSet,

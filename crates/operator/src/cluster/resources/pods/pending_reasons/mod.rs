@@ -49,7 +49,6 @@ const FAILED_BINDING: &str = "FailedBinding";
 /// The prefix that client-go adds when it aggregates similar Events.
 const AGGREGATED_PREFIX: &str = "(combined from similar events): ";
 
-/// Polls the Events of pending Pods and PVCs.
 #[derive(Debug, Default)]
 pub(crate) struct PendingReasons {
     /// The UIDs pending at the last pass. `since` is when the newest of them was added.
@@ -62,12 +61,10 @@ pub(crate) struct PendingReasons {
 }
 
 impl PendingReasons {
-    /// Returns the latest message for each pending object.
     pub(crate) fn messages(&self) -> &EventMessages {
         &self.messages
     }
 
-    /// Returns the time until the next poll.
     pub(crate) fn next_poll_delay(&self) -> Option<Duration> {
         let next = self.next_poll?;
         Some(next.saturating_duration_since(Instant::now()))

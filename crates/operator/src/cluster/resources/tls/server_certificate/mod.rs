@@ -157,10 +157,8 @@ pub(crate) async fn plan_server_tls(
         stored.certificate = None;
     }
     let Some(secret) = cluster.tls.secret_name.clone() else {
-        return (
-            stored.advance(&ServerTls::default(), now.unix_timestamp()),
-            Ok(()),
-        );
+        let next = stored.advance(&ServerTls::default(), now.unix_timestamp());
+        return (next, Ok(()));
     };
     let target = match fetch_secret(&pass.context.client, cluster, &secret).await {
         Ok(found) => ServerTls::from_user_secret(found.as_deref()),
@@ -169,10 +167,8 @@ pub(crate) async fn plan_server_tls(
     let target = match target.and_then(|it| it.verify(cluster, now).map(|()| it)) {
         Ok(target) => target,
         Err(problem) => {
-            return (
-                stored,
-                Err(ReconcileError::InvalidServerCertificate { secret, problem }),
-            );
+            let error = ReconcileError::InvalidServerCertificate { secret, problem };
+            return (stored, Err(error));
         }
     };
     let pods = pass.instance_pods();
@@ -184,10 +180,8 @@ pub(crate) async fn plan_server_tls(
         .iter()
         .all(|(_, pod)| manifests::supports_server_certificate(pod))
     {
-        return (
-            stored,
-            pending("Pods with an older agent are being replaced"),
-        );
+        let reason = "Pods with an older agent are being replaced";
+        return (stored, pending(reason));
     }
     let is_behind = |secret: &Arc<Secret>| {
         let bundle = secret_value(secret, layout::TLS_CA).unwrap_or_default();
@@ -202,10 +196,8 @@ pub(crate) async fn plan_server_tls(
     if next.certificate == target.certificate {
         (next, Ok(()))
     } else {
-        (
-            next,
-            pending("all Pods must first trust its CA, which takes up to three minutes"),
-        )
+        let reason = "all Pods must first trust its CA, which takes up to three minutes";
+        (next, pending(reason))
     }
 }
 
