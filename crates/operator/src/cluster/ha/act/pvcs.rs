@@ -8,6 +8,7 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use katazuke_core::Deletable;
 use katazuke_core::observed::RetentionReason;
 use katazuke_core::record::Ordinal;
+use katazuke_core::storage::replacement::Replacement;
 use kube::api::{ListParams, Patch};
 use kube::{Api, ResourceExt};
 use manifests::{FieldManager, labels, names};
