@@ -39,10 +39,8 @@ impl Backup {
 
     /// Whether its data differed from what the binary logs produce.
     pub(crate) fn has_drifted(&self) -> bool {
-        let problem = self
-            .verification
-            .as_ref()
-            .and_then(|it| it.problem.as_ref());
+        let verification = self.verification.as_ref();
+        let problem = verification.and_then(|it| it.problem.as_ref());
         problem.is_some_and(|problem| problem.reason == CHECKSUM_MISMATCH)
     }
 
@@ -59,7 +57,6 @@ impl Backup {
     }
 }
 
-/// The backups of one cluster.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Catalog {
     /// Oldest first.
@@ -104,10 +101,14 @@ impl Catalog {
             }
             catalog.backups.push(backup);
         }
-        catalog
-            .backups
-            .sort_by_key(|backup| backup.manifest.taken_at);
+        catalog.backups.sort_by_key(|it| it.manifest.taken_at);
         Ok(catalog)
+    }
+
+    /// A backup proves that its first segment was written.
+    pub(crate) fn newest_known_segment(&self) -> Option<u64> {
+        let backups = self.backups.iter();
+        backups.map(|it| it.manifest.first_segment).max()
     }
 
     /// Returns the header of the newest segment, or `None` if the archive is empty.
@@ -115,11 +116,7 @@ impl Catalog {
         &self,
         store: &Store,
     ) -> Result<Option<SegmentHeader>, BackupError> {
-        let known = self
-            .backups
-            .iter()
-            .map(|it| it.manifest.first_segment)
-            .max();
+        let known = self.newest_known_segment();
         let mut last = known;
         for_each_segment(store, known.unwrap_or(0), |it| last = last.max(Some(it))).await?;
         match last {

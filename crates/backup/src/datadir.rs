@@ -32,7 +32,6 @@ pub(crate) struct SizeLimit {
     pub(crate) free_bytes: Option<u64>,
 }
 
-/// A file or directory to upload.
 struct Entry {
     name: PathBuf,
     metadata: fs::Metadata,

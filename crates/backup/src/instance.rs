@@ -22,7 +22,6 @@ const ACCESS_QUERY: &str =
     "SELECT @@global.read_only, @@global.offline_mode, @@global.replica_net_timeout LIMIT 1";
 const ER_SPECIFIC_ACCESS_DENIED: u16 = 1227;
 
-/// The host and port of a MySQL server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Address {
     pub(crate) host: String,
@@ -47,7 +46,6 @@ impl fmt::Display for Address {
     }
 }
 
-/// What one server reported.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct InstanceState {
     /// The server's time, just before the other values were read.

@@ -7,7 +7,6 @@ use crate::{
     store::Store,
 };
 
-/// Describes the clusters in a store.
 pub async fn list(options: &ListOptions) -> Result<String, BackupError> {
     let root = Store::open(&options.store)?;
     let names = match &options.cluster {

@@ -78,11 +78,8 @@ impl Workspace<'_> {
 
     fn configuration(&self) -> Result<OptionFile, BackupError> {
         let my_cnf = read_my_cnf(self.options)?;
-        Ok(origin::inherit(
-            my_cnf,
-            &self.settings,
-            self.origin.as_ref(),
-        ))
+        let recorded = self.origin.as_ref();
+        Ok(origin::inherit(my_cnf, &self.settings, recorded))
     }
 
     fn write_run_file(&self, name: &str, content: &[u8]) -> Result<PathBuf, BackupError> {
@@ -213,7 +210,6 @@ pub(crate) fn read_my_cnf(options: &MysqldOptions) -> Result<OptionFile, BackupE
     }
 }
 
-/// Quotes the name of a table or event.
 pub(crate) fn qualified_name(schema: &str, name: &str) -> String {
     format!("{}.{}", quote::identifier(schema), quote::identifier(name))
 }
@@ -302,7 +298,6 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Opens another session.
     pub(crate) async fn connect(&self) -> Result<Conn, BackupError> {
         Conn::new(login(&self.socket))
             .await
@@ -353,13 +348,8 @@ impl Server {
         let collation = quote::literal(collation);
         let set = format!("SET character_set_client={charset}, collation_connection={collation}");
         self.execute(&set).await?;
-        self.connection
-            .query_drop(encoded)
-            .await
-            .map_err(BackupError::sql(format!(
-                "run `{}`",
-                shorten(statement, 200)
-            )))?;
+        let failed = BackupError::sql(format!("run `{}`", shorten(statement, 200)));
+        self.connection.query_drop(encoded).await.map_err(failed)?;
         self.execute(SESSION_SETTINGS).await
     }
 

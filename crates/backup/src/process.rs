@@ -50,7 +50,6 @@ impl Progress {
     }
 }
 
-/// Runs a subcommand of `katazuke backup`.
 pub fn main(command: &Command) -> ExitCode {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     let runtime = match builder.worker_threads(2).enable_all().build() {

@@ -4,7 +4,7 @@
 use api::{GameDay, GameDayRun, GameDayRunSpec, GameDayRunStatus, GameDayStatus};
 use gameday::Action;
 use k8s_openapi::api::core::v1::{Pod, Secret};
-use kube::api::{DeleteParams, ObjectMeta, Patch, PatchParams, PostParams, Preconditions};
+use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
 use kube::core::Status;
 use kube::{Api, Resource, ResourceExt};
 use manifests::names;
@@ -24,7 +24,6 @@ use crate::writers::WriterTarget;
 
 pub(crate) const FIELD_MANAGER: &str = "katazuke-gameday";
 
-/// The resource that an action was planned for.
 #[derive(Clone, Copy)]
 pub(crate) enum ActionTarget<'w> {
     GameDay(&'w GameDay),
@@ -52,7 +51,7 @@ pub(crate) async fn execute_action(
     context: &Context,
     target: ActionTarget<'_>,
     action: &Action,
-) -> Result<Vec<GameDayEvent>, ActionError> {
+) -> ActionResult {
     context.term.check()?;
     match action {
         Action::CreateRun { name, spec } => {
@@ -62,23 +61,15 @@ pub(crate) async fn execute_action(
             delete_run(context, target.require_game_day("DeleteRun")?, name, uid).await
         }
         Action::UpdateGameDayStatus(status) => {
-            update_game_day_status(
-                context,
-                target.require_game_day("UpdateGameDayStatus")?,
-                status,
-            )
-            .await
+            let day = target.require_game_day("UpdateGameDayStatus")?;
+            update_game_day_status(context, day, status).await
         }
         Action::UpdateRunStatus(status) => {
             update_run_status(context, target.require_run("UpdateRunStatus")?, status).await
         }
         Action::AddFinalizer => {
-            set_finalizer(
-                context,
-                target.require_run("AddFinalizer")?,
-                FinalizerState::Present,
-            )
-            .await
+            let snapshot = target.require_run("AddFinalizer")?;
+            set_finalizer(context, snapshot, FinalizerState::Present).await
         }
         Action::Finalize => finalize_run(context, target.require_run("Finalize")?).await,
         Action::StartWriter => start_writer(context, target.require_run("StartWriter")?).await,
@@ -97,12 +88,8 @@ pub(crate) async fn execute_action(
             send_fault_request(target.require_run("InjectFault")?, instance, request).await
         }
         Action::RevertFaults { instance } => {
-            send_fault_request(
-                target.require_run("RevertFaults")?,
-                instance,
-                FaultRequest::Undo,
-            )
-            .await
+            let snapshot = target.require_run("RevertFaults")?;
+            send_fault_request(snapshot, instance, FaultRequest::Undo).await
         }
         Action::RequestOperatorFault(injection) => {
             operator_faults::set_fault_request(context, Some(injection)).await?;
@@ -118,11 +105,17 @@ pub(crate) async fn execute_action(
 
 type ActionResult = Result<Vec<GameDayEvent>, ActionError>;
 
-/// Request parameters with the controller's field manager.
 pub(crate) fn post_params() -> PostParams {
     PostParams {
         field_manager: Some(FIELD_MANAGER.to_owned()),
         ..PostParams::default()
+    }
+}
+
+pub(crate) fn patch_params() -> PatchParams {
+    PatchParams {
+        field_manager: Some(FIELD_MANAGER.to_owned()),
+        ..PatchParams::default()
     }
 }
 
@@ -149,11 +142,7 @@ async fn create_run(
 ) -> ActionResult {
     let runs: Api<GameDayRun> = namespaced_api(context, day);
     let mut run = GameDayRun::new(name, spec.clone());
-    run.metadata = ObjectMeta {
-        name: Some(name.to_owned()),
-        owner_references: day.controller_owner_ref(&()).map(|owner| vec![owner]),
-        ..ObjectMeta::default()
-    };
+    run.metadata.owner_references = day.controller_owner_ref(&()).map(|owner| vec![owner]);
     let created = runs.create(&post_params(), &run).await;
     match created.map_err(ApiError::wrap("create", "GameDayRun", name)) {
         Ok(_) => {
@@ -232,11 +221,7 @@ async fn set_finalizer(
         "finalizers": finalizers,
     }});
     let runs: Api<GameDayRun> = namespaced_api(context, run);
-    let params = PatchParams {
-        field_manager: Some(FIELD_MANAGER.to_owned()),
-        ..PatchParams::default()
-    };
-    runs.patch(&name, &params, &Patch::Merge(patch))
+    runs.patch(&name, &patch_params(), &Patch::Merge(patch))
         .await
         .map_err(ApiError::wrap(
             "update the finalizers of",
@@ -351,11 +336,8 @@ async fn load_writer_target(
         }),
         text => Ok(text),
     };
-    let instances = snapshot
-        .observed
-        .cluster
-        .as_ref()
-        .map_or(0, |cluster| cluster.instances.len());
+    let observed = snapshot.observed.cluster.as_ref();
+    let instances = observed.map_or(0, |cluster| cluster.instances.len());
     Ok(WriterTarget {
         namespace: snapshot.run.namespace().unwrap_or_default(),
         cluster: cluster.clone(),

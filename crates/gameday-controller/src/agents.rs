@@ -32,7 +32,6 @@ pub(crate) enum AgentRequestError {
     Dial(#[from] DialError),
 }
 
-/// Sends fault requests to the agents of one cluster.
 #[derive(Clone)]
 pub(crate) struct AgentFaultClient {
     dialer: Arc<dyn Dialer>,
@@ -80,7 +79,6 @@ impl AgentFaultClient {
         join_all(polls).await
     }
 
-    /// Sends a request to inject or revert a fault.
     pub(crate) async fn send_request(
         &self,
         instance: &str,
@@ -128,11 +126,8 @@ fn client_tls_config(secret: &Secret) -> Result<Arc<ClientConfig>, DialError> {
 
 /// Returns the value of a Secret key, or an empty string if it is missing.
 pub(crate) fn secret_value(secret: &Secret, data_key: &str) -> String {
-    secret
-        .data
-        .as_ref()
-        .and_then(|data| data.get(data_key))
-        .map_or_else(String::new, |bytes| {
-            String::from_utf8_lossy(&bytes.0).into_owned()
-        })
+    let value = secret.data.as_ref().and_then(|data| data.get(data_key));
+    value.map_or_else(String::new, |it| {
+        String::from_utf8_lossy(&it.0).into_owned()
+    })
 }

@@ -119,7 +119,6 @@ impl ActionThrottle {
 pub(crate) struct ActiveDrills(Mutex<BTreeMap<String, ConcurrentRun>>);
 
 impl ActiveDrills {
-    /// Lists the active runs other than `uid`.
     pub(crate) fn other_runs(&self, uid: &str) -> Vec<ConcurrentRun> {
         runs_except(&self.lock(), uid)
     }

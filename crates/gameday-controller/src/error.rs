@@ -7,7 +7,6 @@ use leader::NotLeader;
 
 use crate::agents::AgentRequestError;
 
-/// A failed Kubernetes API request.
 #[derive(Debug, thiserror::Error)]
 #[error("failed to {verb} {kind} {name}: {n}", n = error_message(source))]
 pub(crate) struct ApiError {
@@ -69,7 +68,6 @@ impl ApiError {
                 .any(|code| self.has_status_code(*code))
     }
 
-    /// The controller lacks RBAC permissions.
     pub(crate) fn is_forbidden(&self) -> bool {
         self.has_status_code(403)
     }
@@ -117,38 +115,25 @@ const FORBIDDEN_RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
 impl ReconcileError {
     pub(crate) fn retry_interval(&self) -> Duration {
-        let api = |error: &ApiError| match (error.is_conflict(), error.is_forbidden()) {
-            (true, _) => CONFLICT_RETRY_INTERVAL,
-            (false, true) => FORBIDDEN_RETRY_INTERVAL,
-            (false, false) => RETRY_INTERVAL,
-        };
-        match self {
-            Self::Observe(ObserveError::Api(error)) | Self::Act(ActionError::Api(error)) => {
-                api(error)
-            }
-            Self::Observe(ObserveError::Certificate { .. })
-            | Self::Act(
-                ActionError::Agent { .. }
-                | ActionError::NotLeading(_)
-                | ActionError::Account { .. }
-                | ActionError::WrongResourceKind(_),
-            ) => RETRY_INTERVAL,
+        match self.api_error() {
+            Some(error) if error.is_conflict() => CONFLICT_RETRY_INTERVAL,
+            Some(error) if error.is_forbidden() => FORBIDDEN_RETRY_INTERVAL,
+            _ => RETRY_INTERVAL,
         }
     }
 
     /// Whether the error occurs in normal operation and need not be reported.
     pub(crate) fn is_expected(&self) -> bool {
+        matches!(self, Self::Act(ActionError::NotLeading(_)))
+            || self.api_error().is_some_and(ApiError::is_conflict)
+    }
+
+    fn api_error(&self) -> Option<&ApiError> {
         match self {
             Self::Observe(ObserveError::Api(error)) | Self::Act(ActionError::Api(error)) => {
-                error.is_conflict()
+                Some(error)
             }
-            Self::Act(ActionError::NotLeading(_)) => true,
-            Self::Observe(ObserveError::Certificate { .. })
-            | Self::Act(
-                ActionError::Agent { .. }
-                | ActionError::Account { .. }
-                | ActionError::WrongResourceKind(_),
-            ) => false,
+            Self::Observe(_) | Self::Act(_) => None,
         }
     }
 

@@ -20,9 +20,19 @@ const POLICY: Policy = Policy {
     is_expected_error: |_| false,
 };
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::VariantArray)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    strum::IntoStaticStr,
+    strum::VariantArray,
+)]
 pub enum EventReason {
-    /// A scheduled run was created.
     RunCreated,
     /// A run and its report were deleted because of the history limit.
     RunDeleted,
@@ -59,27 +69,8 @@ pub enum EventReason {
 }
 
 impl EventReason {
-    /// The `reason` field of the Event.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::RunCreated => "RunCreated",
-            Self::RunDeleted => "RunDeleted",
-            Self::ScheduleUnreadable => "ScheduleUnreadable",
-            Self::WouldBeRefused => "WouldBeRefused",
-            Self::RunMissed => "RunMissed",
-            Self::RunStarted => "RunStarted",
-            Self::DrillStarted => "DrillStarted",
-            Self::DrillPassed => "DrillPassed",
-            Self::FaultRefused => "FaultRefused",
-            Self::RunPassed => "RunPassed",
-            Self::RunFailed => "RunFailed",
-            Self::RunAborted => "RunAborted",
-            Self::RunInvalid => "RunInvalid",
-            Self::RunRefused => "RunRefused",
-            Self::ReportNotKept => "ReportNotKept",
-            Self::TablesLeft => "TablesLeft",
-            Self::PassFailed => "PassFailed",
-        }
+        self.into()
     }
 
     pub fn event_type(self) -> EventType {

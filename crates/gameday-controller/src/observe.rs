@@ -5,8 +5,8 @@ use api::{GameDayRun, GameDayRunStatus, MySQLCluster, RunPhase, TransitionKind};
 use gameday::Observed;
 use gameday::drill::OPERATOR_TARGET;
 use gameday::observed::{
-    self, AgentFaultStatus, ClusterMode, GameDayPermissions, NamespaceOptIn, ObservedCluster,
-    ObservedInstance, ObservedRun, WriteStats, WriterStatus,
+    AgentFaultStatus, ClusterMode, GameDayPermissions, NamespaceOptIn, ObservedCluster,
+    ObservedInstance, ObservedPod, ObservedRun, WriteStats, WriterStatus,
 };
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Pod, Secret};
@@ -27,7 +27,6 @@ pub(crate) const FINALIZER: &str = "mysql.katazuke.dev/game-day";
 /// `off: "false"` counts, so that `yes` also works in an emergency.
 pub(crate) const KILL_SWITCH_CONFIG_MAP: &str = "katazuke-game-days";
 
-/// A run, its observed state and the client for its agents.
 pub(crate) struct RunSnapshot {
     /// The object as read. Updates use its resource version.
     pub(crate) run: GameDayRun,
@@ -43,38 +42,30 @@ pub(crate) async fn observe_run(
     let observer = RunObserver::new(context, &run);
     let phase = observer.status.phase;
     let mut rbac = RbacCheck::default();
-    let api_snapshot = match phase {
-        RunPhase::Finished => ApiSnapshot::default(),
-        RunPhase::Unseen
-        | RunPhase::Waiting
-        | RunPhase::Steadying
-        | RunPhase::Injecting
-        | RunPhase::Recovering
-        | RunPhase::Undoing
-        | RunPhase::Verifying => observer.read_api_snapshot(&mut rbac).await?,
+    let read = if phase == RunPhase::Finished {
+        ApiSnapshot::default()
+    } else {
+        observer.read_api_snapshot(&mut rbac).await?
     };
-    let ApiSnapshot {
-        is_disabled,
-        is_namespace_terminating,
-        is_labeled,
-        operator_state,
-        cluster,
-        secret,
-        pods,
-    } = api_snapshot;
+    let secret = read.secret.as_ref();
     let name = &run.spec.run.cluster;
-    let agents = AgentFaultClient::new(context.dialer.clone(), name, secret.as_ref(), &pods)
-        .map_err(|source| ObserveError::Certificate {
+    let agents = AgentFaultClient::new(context.dialer.clone(), name, secret, &read.pods).map_err(
+        |source| ObserveError::Certificate {
             secret: names::game_day_secret(name),
             source,
-        })?;
+        },
+    )?;
     let permissions = GameDayPermissions {
-        globally_enabled: !is_disabled,
-        in_namespace: rbac.namespace_opt_in(is_labeled),
-        blast_class_max: blast_class_max(cluster.as_ref(), secret.as_ref()),
+        globally_enabled: !read.is_disabled,
+        in_namespace: rbac.namespace_opt_in(read.is_labeled),
+        blast_class_max: blast_class_max(read.cluster.as_ref(), secret),
     };
-    let cluster = match &cluster {
-        Some(cluster) => Some(observer.observe_cluster(cluster, &pods, &agents).await?),
+    let cluster = match &read.cluster {
+        Some(cluster) => Some(
+            observer
+                .observe_cluster(cluster, &read.pods, &agents)
+                .await?,
+        ),
         None if rbac.is_denied => Some(unreadable_cluster(&observer.status)),
         None => None,
     };
@@ -87,17 +78,14 @@ pub(crate) async fn observe_run(
             spec: run.spec.clone(),
             status: observer.status.clone(),
             is_deleted: run.metadata.deletion_timestamp.is_some(),
-            has_finalizer: run
-                .finalizers()
-                .iter()
-                .any(|finalizer| finalizer == FINALIZER),
+            has_finalizer: run.finalizers().iter().any(|it| it == FINALIZER),
         },
         permissions,
-        is_namespace_terminating,
+        is_namespace_terminating: read.is_namespace_terminating,
         cluster,
-        operator: operator_state.fault_target(&observer.namespace, name),
-        is_operator_fault_requested: operator_state.is_requested_by(&observer.uid),
-        has_operator_leader: operator_state.has_leader,
+        operator: read.operator_state.fault_target(&observer.namespace, name),
+        is_operator_fault_requested: read.operator_state.is_requested_by(&observer.uid),
+        has_operator_leader: read.operator_state.has_leader,
         concurrent_runs: context.active_drills.other_runs(&observer.uid),
         writer: observer.writer_status(),
         preceding_run: observer.find_preceding_run().await?,
@@ -109,7 +97,6 @@ pub(crate) async fn observe_run(
     })
 }
 
-/// State read from the API server.
 #[derive(Default)]
 struct ApiSnapshot {
     is_disabled: bool,
@@ -151,7 +138,6 @@ impl RbacCheck {
     }
 }
 
-/// Reads the state related to one run.
 struct RunObserver<'c> {
     context: &'c Context,
     namespace: String,
@@ -333,10 +319,7 @@ fn has_precedence(run: &GameDayRun, other: &(Option<Timestamp>, String)) -> bool
     let phase = run.status.as_ref().map(|status| status.phase);
     match phase.unwrap_or_default() {
         // Until finalized, it may still drop the test tables, whose names all runs share.
-        RunPhase::Finished => run
-            .finalizers()
-            .iter()
-            .any(|finalizer| finalizer == FINALIZER),
+        RunPhase::Finished => run.finalizers().iter().any(|it| it == FINALIZER),
         // A run that is waiting for approval does not block others.
         RunPhase::Unseen | RunPhase::Waiting if run.spec.waits_for_approval() => false,
         RunPhase::Unseen | RunPhase::Waiting => {
@@ -368,24 +351,20 @@ pub(crate) fn app_credentials(secret: &Secret) -> MysqlCredentials {
     }
 }
 
-fn to_observed_pod(pod: &Pod) -> observed::ObservedPod {
-    observed::ObservedPod {
+fn to_observed_pod(pod: &Pod) -> ObservedPod {
+    ObservedPod {
         uid: pod.uid().unwrap_or_default(),
         is_deleted: pod.metadata.deletion_timestamp.is_some(),
     }
 }
 
-/// Converts a MySQLCluster to the planner's model.
 fn to_observed_cluster(
     cluster: &MySQLCluster,
     instances: Vec<ObservedInstance>,
     scaling_down: Vec<ObservedInstance>,
 ) -> ObservedCluster {
     let status = cluster.status.clone().unwrap_or_default();
-    let ready = status
-        .conditions
-        .iter()
-        .find(|condition| condition.type_ == "Ready");
+    let ready = status.conditions.iter().find(|it| it.type_ == "Ready");
     let is_ready = ready.is_some_and(|ready| {
         ready.status == "True" && status.observed_generation == cluster.metadata.generation
     });

@@ -11,13 +11,13 @@ use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::Api;
-use kube::api::{Patch, PatchParams};
+use kube::api::Patch;
 use manifests::OPERATOR_SERVICE_ACCOUNT;
 use serde_json::json;
 use wire::operator_fault::{ALLOWED_KEY, CONFIG_MAP, REQUEST_KEY, STATUS_KEY};
 use wire::{FaultInjection, OperatorFault};
 
-use crate::act::FIELD_MANAGER;
+use crate::act::patch_params;
 use crate::context::Context;
 use crate::error::ApiError;
 
@@ -41,7 +41,6 @@ async fn has_active_leader(context: &Context) -> Result<bool, ApiError> {
     Ok(is_held && lease.renew_time.as_ref().is_some_and(is_fresh))
 }
 
-/// The operator's fault ConfigMap and leadership state.
 #[derive(Default)]
 pub(crate) struct OperatorFaultState {
     data: BTreeMap<String, String>,
@@ -67,20 +66,16 @@ impl OperatorFaultState {
     pub(crate) fn fault_target(&self, namespace: &str, cluster: &str) -> Option<ObservedInstance> {
         let cluster = format!("{namespace}/{cluster}");
         let mut allowed = self.data.get(ALLOWED_KEY)?.lines();
-        let reported = self
-            .data
-            .get(STATUS_KEY)
-            .map(|reported| serde_json::from_str(reported));
-        allowed
-            .any(|entry| entry == cluster)
-            .then(|| ObservedInstance {
-                name: OPERATOR_TARGET.to_owned(),
-                pod: None,
-                agent: match reported {
-                    Some(Ok(faults)) => AgentFaultStatus::Reachable(faults),
-                    Some(Err(_)) | None => AgentFaultStatus::Unreachable,
-                },
-            })
+        if !allowed.any(|entry| entry == cluster) {
+            return None;
+        }
+        let reported = self.data.get(STATUS_KEY);
+        let faults = reported.and_then(|text| serde_json::from_str(text).ok());
+        Some(ObservedInstance {
+            name: OPERATOR_TARGET.to_owned(),
+            pod: None,
+            agent: faults.map_or(AgentFaultStatus::Unreachable, AgentFaultStatus::Reachable),
+        })
     }
 
     /// Whether the current fault request belongs to the run with this UID.
@@ -102,12 +97,8 @@ pub(crate) async fn set_fault_request(
 ) -> Result<(), ApiError> {
     let maps: Api<ConfigMap> = Api::namespaced(context.client.clone(), &context.namespace);
     let request = request.map(|request| json!(request).to_string());
-    let params = PatchParams {
-        field_manager: Some(FIELD_MANAGER.to_owned()),
-        ..PatchParams::default()
-    };
     let patch = Patch::Merge(json!({"data": {REQUEST_KEY: request}}));
-    maps.patch(CONFIG_MAP, &params, &patch)
+    maps.patch(CONFIG_MAP, &patch_params(), &patch)
         .await
         .map(drop)
         .map_err(ApiError::wrap(

@@ -5,6 +5,7 @@ use gameday::scheduler;
 use k8s_openapi::api::core::v1::{ConfigMap, ObjectReference};
 use kube::api::ObjectMeta;
 use kube::{Api, Resource, ResourceExt};
+use manifests::labels::COMPONENT;
 
 use crate::act::post_params;
 use crate::context::Context;
@@ -13,7 +14,6 @@ use crate::events::{EventReason, GameDayEvent};
 
 pub(crate) const REPORT_KEY: &str = "report.md";
 
-/// Returns the events for a change of a run's status.
 pub(crate) fn run_status_events(
     before: &GameDayRunStatus,
     after: &GameDayRunStatus,
@@ -27,10 +27,8 @@ pub(crate) fn run_status_events(
         let previous = before.drills.get(index);
         let known = previous.map_or(0, |previous| previous.faults.len());
         if drill.faults.len() > known {
-            events.push(GameDayEvent::new(
-                EventReason::DrillStarted,
-                drill_started_message(drill, known),
-            ));
+            let note = drill_started_message(drill, known);
+            events.push(GameDayEvent::new(EventReason::DrillStarted, note));
         }
         let verdict = previous.and_then(|previous| previous.verdict);
         if verdict.is_none() && drill.verdict == Some(Verdict::Pass) {
@@ -53,12 +51,8 @@ pub(crate) fn run_status_events(
 }
 
 fn drill_started_message(drill: &DrillRecord, known: usize) -> String {
-    let targets: Vec<&str> = drill
-        .faults
-        .iter()
-        .skip(known)
-        .map(|fault| fault.instance.as_str())
-        .collect();
+    let new_faults = drill.faults.iter().skip(known);
+    let targets: Vec<&str> = new_faults.map(|fault| fault.instance.as_str()).collect();
     format!(
         "Drill {} is injecting fault {} into {}.",
         drill.name,
@@ -73,11 +67,8 @@ pub(crate) fn game_day_status_events(
     after: &GameDayStatus,
 ) -> Vec<GameDayEvent> {
     let not_ready_reason = |status: &GameDayStatus| {
-        let mut ready = status
-            .conditions
-            .iter()
-            .filter(|condition| condition.type_ == "Ready");
-        let ready = ready.find(|ready| ready.status == "False")?;
+        let mut conditions = status.conditions.iter();
+        let ready = conditions.find(|it| it.type_ == "Ready" && it.status == "False")?;
         if ready.reason == scheduler::WOULD_BE_REFUSED {
             Some(EventReason::WouldBeRefused)
         } else {
@@ -86,10 +77,8 @@ pub(crate) fn game_day_status_events(
     };
     let mut events = Vec::new();
     if let Some(reason) = not_ready_reason(after).filter(|_| not_ready_reason(before).is_none()) {
-        events.push(GameDayEvent::new(
-            reason,
-            after.why.clone().unwrap_or_default(),
-        ));
+        let note = after.why.clone().unwrap_or_default();
+        events.push(GameDayEvent::new(reason, note));
     }
     let missed = after.last_missed.as_ref();
     if let Some(missed) = missed.filter(|_| after.last_missed != before.last_missed) {
@@ -152,7 +141,7 @@ pub(crate) async fn store_report(context: &Context, run: &GameDayRun) -> Result<
         metadata: ObjectMeta {
             name: Some(name.clone()),
             // Omit the managed-by label, or the operator would prune this ConfigMap.
-            labels: Some([component_label()].into()),
+            labels: Some([(COMPONENT.to_owned(), "gameday".to_owned())].into()),
             owner_references: run.controller_owner_ref(&()).map(|owner| vec![owner]),
             ..ObjectMeta::default()
         },
@@ -166,13 +155,6 @@ pub(crate) async fn store_report(context: &Context, run: &GameDayRun) -> Result<
         Err(error) if error.is_conflict() => Ok(()),
         created => created.map(drop),
     }
-}
-
-fn component_label() -> (String, String) {
-    (
-        manifests::labels::COMPONENT.to_owned(),
-        "gameday".to_owned(),
-    )
 }
 
 #[cfg(test)]

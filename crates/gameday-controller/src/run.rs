@@ -82,7 +82,6 @@ pub struct Dependencies {
     /// The Kubernetes client, which rejects writes unless this process is the leader.
     pub client: Client,
     pub dialer: Arc<dyn Dialer>,
-    /// Runs the test workload on MySQL.
     pub database: Arc<dyn WorkloadDatabase>,
     pub clock: Clock,
 }
@@ -147,18 +146,15 @@ fn build_context(
     metrics: &Arc<Metrics>,
     term: &CurrentTerm,
 ) -> Arc<Context> {
-    let Dependencies {
-        client,
-        dialer,
-        database,
-        clock,
-    } = dependencies.clone();
+    let client = dependencies.client.clone();
+    let clock = dependencies.clock.clone();
+    let database = dependencies.database.clone();
     Arc::new(Context {
         events: EventPublisher::new(client.clone(), options.identity.clone()),
         client,
         namespace: options.namespace.clone(),
         term: term.clone(),
-        dialer,
+        dialer: dependencies.dialer.clone(),
         writers: WriterRegistry::new(database, clock.clone(), options.history.clone()),
         clock,
         metrics: metrics.clone(),

@@ -18,7 +18,6 @@ use crate::report;
 /// Polls inputs that are not watched: the namespace label, cluster opt-in and kill switch.
 const MAX_REQUEUE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The requeue decision or error of one reconciliation.
 pub(crate) type ReconcileResult = Result<controller::Action, ReconcileError>;
 
 pub(crate) async fn reconcile(run: Arc<GameDayRun>, context: Arc<Context>) -> ReconcileResult {
@@ -41,17 +40,11 @@ pub(crate) async fn reconcile(run: Arc<GameDayRun>, context: Arc<Context>) -> Re
     let uid = run.uid().unwrap_or_default();
     context.run_slots.record_phase(&uid, status.phase);
     // Without the lock, two runs could both find the cluster free and start.
-    let _start_guard = match status.phase {
-        RunPhase::Unseen | RunPhase::Waiting => {
-            context.prune_deleted_runs();
-            Some(context.start_lock.lock().await)
-        }
-        RunPhase::Steadying
-        | RunPhase::Injecting
-        | RunPhase::Recovering
-        | RunPhase::Undoing
-        | RunPhase::Verifying
-        | RunPhase::Finished => None,
+    let _start_guard = if matches!(status.phase, RunPhase::Unseen | RunPhase::Waiting) {
+        context.prune_deleted_runs();
+        Some(context.start_lock.lock().await)
+    } else {
+        None
     };
     let snapshot = observe_run(&context, run).await?;
     match plan(&snapshot.observed) {
@@ -101,17 +94,11 @@ async fn execute_and_report(
     tracing::debug!(run = snapshot.run.name_any(), %action, "executing action");
     let mut events = execute_action(context, ActionTarget::Run(snapshot), &action).await?;
     if let Action::UpdateRunStatus(status) = &action {
-        events.extend(report::run_status_events(
-            &snapshot.observed.run.status,
-            status,
-        ));
+        let before = &snapshot.observed.run.status;
+        events.extend(report::run_status_events(before, status));
     }
     context.throttle.record_action(uid, action, Instant::now());
-    let cluster = snapshot
-        .observed
-        .cluster
-        .as_ref()
-        .map(|cluster| cluster.uid.as_str());
+    let cluster = snapshot.observed.cluster.as_ref().map(|it| it.uid.as_str());
     report::publish_run_events(context, &snapshot.run, cluster, events).await;
     Ok(controller::Action::requeue(Duration::ZERO))
 }

@@ -7,10 +7,8 @@ use api::{GameDayRunSpec, GameDayRunStatus, GameDayStatus};
 use jiff::Timestamp;
 use wire::{FaultInjection, OperatorFault};
 
-/// The result of one planning pass.
 #[derive(Debug, Clone, PartialEq)]
 pub enum PlanStep {
-    /// No further work is needed.
     Done,
     /// Wait for a change, or until this time.
     Wait(Timestamp),
@@ -19,7 +17,6 @@ pub enum PlanStep {
     Execute(Action),
 }
 
-/// One side effect.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Action {
     CreateRun {

@@ -164,7 +164,6 @@ fn describe_cleanup(scenario: Scenario) -> &'static str {
     }
 }
 
-/// Lists the options of a scenario and the scope of each.
 fn scenario_options(scenario: Scenario) -> Vec<(String, FaultScope)> {
     match scenario {
         Scenario::RestartEveryServer => [
@@ -215,17 +214,14 @@ pub fn render_markdown() -> String {
     page.push_str(EXPECTATIONS_HEADER);
     for scenario in SCENARIOS {
         for (variant, scope) in scenario_options(scenario) {
-            let DrillExpectations {
-                primary,
-                writes_unavailable_at_most,
-                recovered_within,
-            } = default_expectations(scenario, scope);
+            let expected = default_expectations(scenario, scope);
             let _ = writeln!(
                 page,
-                "| `{scenario}` | {variant} | {} | {primary} | {} | {} |",
+                "| `{scenario}` | {variant} | {} | {} | {} | {} |",
                 blast_class(scope),
-                format_duration(writes_unavailable_at_most),
-                format_duration(recovered_within)
+                expected.primary,
+                format_duration(expected.writes_unavailable_at_most),
+                format_duration(expected.recovered_within)
             );
         }
     }

@@ -33,7 +33,6 @@ pub struct Drill {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FaultScope {
-    /// One instance.
     One(DrillTarget),
     /// Every instance, in this order.
     All(RestartOrder),
@@ -50,13 +49,8 @@ pub const OPERATOR_TARGET: &str = "operator";
 
 /// Whether the run's latest drill targets the operator.
 pub fn targets_operator(status: &GameDayRunStatus) -> bool {
-    let drill = status.drills.last();
-    drill.is_some_and(|drill| {
-        drill
-            .faults
-            .iter()
-            .any(|fault| fault.instance == OPERATOR_TARGET)
-    })
+    let mut faults = status.drills.last().into_iter().flat_map(|it| &it.faults);
+    faults.any(|fault| fault.instance == OPERATOR_TARGET)
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,11 +85,9 @@ impl InjectionMethod {
     }
 }
 
-/// The criteria for a drill to pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DrillExpectations {
     pub primary: ExpectedPrimary,
-    /// The maximum write downtime.
     pub writes_unavailable_at_most: SignedDuration,
     /// The maximum time from the end of the fault until the cluster is Healthy.
     pub recovered_within: SignedDuration,
@@ -116,14 +108,7 @@ impl DrillExpectations {
             InjectionMethod::Agent(AgentFault::Cut { .. }) => {
                 (detection_timeout * 2, DEFAULT_DETECTION_TIMEOUT * 2)
             }
-            InjectionMethod::Agent(
-                AgentFault::Kill
-                | AgentFault::Stop
-                | AgentFault::Slow { .. }
-                | AgentFault::Fill { .. }
-                | AgentFault::Silence { .. }
-                | AgentFault::Change { .. },
-            )
+            InjectionMethod::Agent(_)
             | InjectionMethod::DeletePod
             | InjectionMethod::EvictPod
             | InjectionMethod::Operator(_) => return self,
@@ -131,11 +116,10 @@ impl DrillExpectations {
         let extra_delay = detection_time - default;
         let may_resume_first = method.duration() <= detection_time + PROMOTION_ALLOWANCE;
         Self {
-            primary: match self.primary {
-                ExpectedPrimary::Changes if may_resume_first => ExpectedPrimary::Either,
-                ExpectedPrimary::Changes | ExpectedPrimary::Stays | ExpectedPrimary::Either => {
-                    self.primary
-                }
+            primary: if self.primary == ExpectedPrimary::Changes && may_resume_first {
+                ExpectedPrimary::Either
+            } else {
+                self.primary
             },
             writes_unavailable_at_most: self.writes_unavailable_at_most
                 + extra_delay.max(SignedDuration::ZERO),
@@ -151,46 +135,31 @@ impl ParsedRunTemplate {
         template: &RunTemplate,
         detection_timeout: SignedDuration,
     ) -> Result<Self, String> {
-        let RunTemplate {
-            cluster: _,
-            approval: _,
-            steady_for,
-            abort_after_writes_unavailable_for,
-            drills,
-        } = template;
-        if drills.is_empty() {
+        if template.drills.is_empty() {
             return Err("spec.run.drills is empty. Add at least one drill.".to_owned());
         }
         Ok(Self {
-            steady_for: parse_duration(steady_for)?,
-            abort_after: parse_duration(abort_after_writes_unavailable_for)?,
-            drills: drills
+            steady_for: parse_duration(&template.steady_for)?,
+            abort_after: parse_duration(&template.abort_after_writes_unavailable_for)?,
+            drills: template
+                .drills
                 .iter()
                 .map(|drill| parse_drill(drill, detection_timeout))
                 .collect::<Result<_, _>>()?,
         })
     }
 
-    /// The most recently started drill.
     pub(crate) fn latest_drill(&self, status: &GameDayRunStatus) -> Option<&Drill> {
         self.drills.get(status.drills.len().checked_sub(1)?)
     }
 }
 
 fn parse_drill(drill: &api::Drill, detection_timeout: SignedDuration) -> Result<Drill, String> {
-    let api::Drill {
-        name,
-        scenario,
-        target,
-        order,
-        at: _,
-        lasts: _,
-        fill_percent: _,
-        hypothesis,
-    } = drill;
+    let api::Drill { name, scenario, .. } = drill;
+    let hypothesis = &drill.hypothesis;
     let scope = match scenario {
-        Scenario::RestartEveryServer => FaultScope::All(order.unwrap_or_default()),
-        Scenario::CutReplication if *target == Some(DrillTarget::Replica) => {
+        Scenario::RestartEveryServer => FaultScope::All(drill.order.unwrap_or_default()),
+        Scenario::CutReplication if drill.target == Some(DrillTarget::Replica) => {
             return Err(format!(
                 "Drill {name} is invalid: CutReplication must target the primary."
             ));
@@ -204,7 +173,7 @@ fn parse_drill(drill: &api::Drill, detection_timeout: SignedDuration) -> Result<
         | Scenario::FillVolume
         | Scenario::SilenceAgent
         | Scenario::CutReplication
-        | Scenario::ChangeSettings => FaultScope::One(target.unwrap_or_default()),
+        | Scenario::ChangeSettings => FaultScope::One(drill.target.unwrap_or_default()),
         Scenario::FailApi
         | Scenario::SlowApi
         | Scenario::ConflictApi

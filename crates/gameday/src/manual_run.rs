@@ -10,7 +10,8 @@ use crate::duration::parse_duration;
 pub fn manual_run_spec(
     name: &str,
     game_day: &GameDaySpec,
-    (drill, seed): (Option<&str>, Option<i64>),
+    drill: Option<&str>,
+    seed: Option<i64>,
     now: Timestamp,
 ) -> Result<GameDayRunSpec, String> {
     let mut run = game_day.run.clone();
@@ -18,12 +19,8 @@ pub fn manual_run_spec(
         run.drills.retain(|candidate| candidate.name == drill);
     }
     if run.drills.is_empty() {
-        let available: Vec<&str> = game_day
-            .run
-            .drills
-            .iter()
-            .map(|drill| drill.name.as_str())
-            .collect();
+        let drills = &game_day.run.drills;
+        let available: Vec<&str> = drills.iter().map(|drill| drill.name.as_str()).collect();
         return Err(format!(
             "GameDay {name} has no drill named {} (available: {})",
             drill.unwrap_or_default(),

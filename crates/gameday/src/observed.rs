@@ -5,16 +5,13 @@ use api::{GameDayRunSpec, GameDayRunStatus, Invariant, WriteStatistics};
 use jiff::{SignedDuration, Timestamp};
 use wire::FaultStatus;
 
-/// The state from which a run's next step is planned.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Observed {
     pub now: Timestamp,
     pub run: ObservedRun,
-    /// The opt-ins that the run requires.
     pub permissions: GameDayPermissions,
     /// The namespace is being deleted, which removes its Pods and their faults.
     pub is_namespace_terminating: bool,
-    /// The target cluster, if it exists.
     pub cluster: Option<ObservedCluster>,
     /// The operator, modeled as an instance, if it allows faults from this cluster's game days.
     pub operator: Option<ObservedInstance>,
@@ -29,7 +26,6 @@ pub struct Observed {
     pub preceding_run: Option<String>,
 }
 
-/// Another run with a drill in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConcurrentRun {
     /// `namespace/name`.
@@ -49,7 +45,6 @@ pub struct ObservedRun {
     pub status: GameDayRunStatus,
     /// The run has a deletion timestamp.
     pub is_deleted: bool,
-    /// The run has the game day finalizer.
     pub has_finalizer: bool,
 }
 
@@ -64,7 +59,6 @@ pub struct GameDayPermissions {
     pub blast_class_max: u8,
 }
 
-/// Whether a namespace allows game days.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NamespaceOptIn {
     /// The label and RBAC permissions are present.
@@ -74,13 +68,11 @@ pub enum NamespaceOptIn {
     MissingRbac,
 }
 
-/// A MySQLCluster, as described by its spec and status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObservedCluster {
     pub uid: String,
     /// `metadata.generation`.
     pub generation: i64,
-    /// The mode requested by the spec.
     pub mode: ClusterMode,
     /// `spec.failover.silenceSeconds`.
     pub detection_timeout: SignedDuration,
@@ -105,7 +97,6 @@ pub struct ObservedCluster {
     pub scaling_down: Vec<ObservedInstance>,
 }
 
-/// The operating mode in a cluster's spec.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum ClusterMode {
     #[default]
@@ -120,9 +111,7 @@ pub enum ClusterMode {
 pub struct ObservedInstance {
     /// The name of the instance and its Pod.
     pub name: String,
-    /// Its Pod, if there is one.
     pub pod: Option<ObservedPod>,
-    /// The fault state reported by its agent.
     pub agent: AgentFaultStatus,
 }
 
@@ -133,12 +122,10 @@ pub struct ObservedPod {
     pub is_deleted: bool,
 }
 
-/// The result of polling an agent for its faults.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AgentFaultStatus {
     /// The agent did not respond, or was not polled.
     Unreachable,
-    /// The agent reported these faults.
     Reachable(FaultStatus),
 }
 
@@ -160,7 +147,6 @@ pub enum WriterStatus {
 pub struct VerificationResult {
     /// Totals for the whole run.
     pub writes: WriteStatistics,
-    /// The result of each invariant check.
     pub invariants: Vec<Invariant>,
 }
 
@@ -176,11 +162,8 @@ pub struct WriteStats {
 impl Observed {
     /// All current and potential fault targets, including the operator.
     pub(crate) fn instances(&self) -> impl Iterator<Item = &ObservedInstance> {
-        let instances = self.cluster.iter().flat_map(|cluster| &cluster.instances);
-        let scaling_down = self
-            .cluster
-            .iter()
-            .flat_map(|cluster| &cluster.scaling_down);
+        let instances = self.cluster.iter().flat_map(|it| &it.instances);
+        let scaling_down = self.cluster.iter().flat_map(|it| &it.scaling_down);
         // A removed instance's faults end with its Pod, which is not recreated.
         let scaling_down = scaling_down.filter(|instance| instance.pod.is_some());
         instances.chain(scaling_down).chain(&self.operator)

@@ -8,7 +8,7 @@ use wire::operator_fault::ENV_VAR;
 use crate::catalogue::{DEFAULT_DETECTION_TIMEOUT, INSTANCES_MIN, blast_class};
 use crate::drill::{Drill, FaultScope, ParsedRunTemplate};
 use crate::observed::{
-    ClusterMode, NamespaceOptIn, Observed, ObservedCluster, ObservedRun, WriteStats, WriterStatus,
+    ClusterMode, NamespaceOptIn, Observed, ObservedCluster, ObservedRun, WriterStatus,
 };
 
 /// The cluster counts as writable if a write was acknowledged within this time.
@@ -37,11 +37,8 @@ pub(crate) fn check_permitted(observed: &Observed) -> Result<PermittedRun<'_>, S
     if let Some(end) = run_deadline(run)
         && observed.now >= end
     {
-        let last_status = run
-            .status
-            .why
-            .as_ref()
-            .map(|reason| format!(" Last status: {reason}"));
+        let reason = run.status.why.as_ref();
+        let last_status = reason.map(|reason| format!(" Last status: {reason}"));
         return Err(format!(
             "The run's window ended at {end}.{}",
             last_status.unwrap_or_default()
@@ -104,11 +101,7 @@ fn check_opt_ins(observed: &Observed, template: &ParsedRunTemplate) -> Result<()
         ));
     }
     let class = |drill: &Drill| blast_class(drill.scope);
-    if let Some(drill) = template
-        .drills
-        .iter()
-        .find(|drill| class(drill) > max_class)
-    {
+    if let Some(drill) = template.drills.iter().find(|it| class(it) > max_class) {
         return Err(format!(
             "Cluster {name} allows blast class {max_class} at most, but drill {} has class {}. \
              Remove the drill or raise the cluster's spec.gameDays.blastClassMax.",
@@ -200,8 +193,9 @@ pub(crate) fn instability_reason(observed: &Observed, cluster: &ObservedCluster)
             "Cluster {name} is Healthy but does not match its spec yet."
         ));
     }
+    let is_recent = |last| observed.now.duration_since(last) <= MAX_LAST_WRITE_AGE;
     match &observed.writer {
-        WriterStatus::Running(stats) if has_recent_write(observed, stats) => None,
+        WriterStatus::Running(stats) if stats.last_acknowledged.is_some_and(is_recent) => None,
         WriterStatus::Running(_) => {
             Some(format!("Test writes to cluster {name} are not succeeding."))
         }
@@ -229,23 +223,12 @@ pub(crate) fn concurrent_operator_fault(observed: &Observed) -> Option<String> {
 /// Reports another run that must end before this run starts its next drill or finishes.
 pub(crate) fn conflicting_run_reason(observed: &Observed, next: Option<&Drill>) -> Option<String> {
     let is_operator_drill = next.is_some_and(|drill| drill.scope == FaultScope::Operator);
-    let dependent_run = || {
-        let other = observed
-            .concurrent_runs
-            .first()
-            .filter(|_| is_operator_drill)?;
-        Some(format!(
-            "Waiting for run {}, which needs the operator to recover from a fault.",
-            other.run
-        ))
-    };
-    concurrent_operator_fault(observed).or_else(dependent_run)
+    concurrent_operator_fault(observed).or_else(|| {
+        let other = &observed.concurrent_runs.first()?.run;
+        is_operator_drill.then(|| {
+            format!("Waiting for run {other}, which needs the operator to recover from a fault.")
+        })
+    })
 }
 
 pub(crate) const HEALTHY: &str = "Healthy";
-
-fn has_recent_write(observed: &Observed, stats: &WriteStats) -> bool {
-    stats
-        .last_acknowledged
-        .is_some_and(|last| observed.now.duration_since(last) <= MAX_LAST_WRITE_AGE)
-}

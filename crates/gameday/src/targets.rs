@@ -40,7 +40,7 @@ pub(crate) fn plan_next_faults(
         FaultScope::All(RestartOrder::PrimaryFirst) if before.is_empty() => primaries,
         // An instance that was promoted meanwhile is restarted too.
         FaultScope::All(RestartOrder::ReplicasFirst | RestartOrder::PrimaryFirst) => {
-            first_target(&replicas, &primaries)
+            replicas.into_iter().chain(primaries).take(1).collect()
         }
     };
     wave.into_iter()
@@ -57,13 +57,6 @@ fn pick_replica<'i>(
     let count = replicas.len().max(1) as u64;
     let chosen = usize::try_from(offset % count).unwrap_or_default();
     replicas.get(chosen).copied().into_iter().collect()
-}
-
-fn first_target<'i>(
-    preferred: &[&'i ObservedInstance],
-    others: &[&'i ObservedInstance],
-) -> Vec<&'i ObservedInstance> {
-    preferred.iter().chain(others).take(1).copied().collect()
 }
 
 /// Builds a fault record that identifies the exact Pod or process.

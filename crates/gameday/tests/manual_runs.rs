@@ -22,13 +22,9 @@ fn weekly_spec() -> GameDaySpec {
 
 /// Returns each drill's target and the arguments of the command that repeats the last drill.
 fn run_manually(selection: (Option<&str>, Option<i64>)) -> (Vec<String>, Vec<String>) {
-    let run = manual_run_spec(
-        "weekly",
-        &weekly_spec(),
-        selection,
-        START_TIME.parse().unwrap(),
-    )
-    .unwrap();
+    let (drill, seed) = selection;
+    let now = START_TIME.parse().unwrap();
+    let run = manual_run_spec("weekly", &weekly_spec(), drill, seed, now).unwrap();
     let mut world = ClusterModel::from_spec(run);
     world.lost_write_at = Some(Timestamp::MAX);
     world.run_to_completion();
@@ -70,7 +66,7 @@ fn repeated_drill_targets_same_replica() {
 #[test]
 fn manual_run_uses_game_day_window() {
     let now: Timestamp = START_TIME.parse().unwrap();
-    let run = manual_run_spec("weekly", &weekly_spec(), (None, None), now).unwrap();
+    let run = manual_run_spec("weekly", &weekly_spec(), None, None, now).unwrap();
     assert_eq!(
         run.end_by.as_ref().unwrap().0,
         now + SignedDuration::from_hours(1)
@@ -85,7 +81,7 @@ fn manual_run_uses_game_day_window() {
 fn manual_runs_get_distinct_default_seeds() {
     let seed = |given, later: i64| {
         let now = START_TIME.parse::<Timestamp>().unwrap() + SignedDuration::from_millis(later);
-        manual_run_spec("weekly", &weekly_spec(), (None, given), now)
+        manual_run_spec("weekly", &weekly_spec(), None, given, now)
             .unwrap()
             .seed
     };
@@ -98,7 +94,8 @@ fn unknown_drill_error_lists_available_drills() {
     let refused = manual_run_spec(
         "weekly",
         &weekly_spec(),
-        (Some("three"), None),
+        Some("three"),
+        None,
         Timestamp::MIN,
     );
     let message = "GameDay weekly has no drill named three (available: one, two)";

@@ -14,21 +14,24 @@ use crate::PluginError;
 /// The namespace for which [`Backend::list_objects`] lists the whole Kubernetes cluster.
 pub const ALL_NAMESPACES: &str = "";
 
-/// The result of a command run in a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecResult {
     pub code: u8,
     pub stderr: String,
 }
 
-/// A reference to a namespaced object.
 #[derive(Debug, Clone, Copy)]
 pub struct NamespacedName<'a> {
     pub namespace: &'a str,
     pub name: &'a str,
 }
 
-/// A reference to a container in a Pod.
+impl<'a> NamespacedName<'a> {
+    pub(crate) fn new(namespace: &'a str, name: &'a str) -> Self {
+        Self { namespace, name }
+    }
+}
+
 #[derive(Debug, Clone, Copy)]
 pub struct ContainerRef<'a> {
     pub namespace: &'a str,
@@ -38,10 +41,7 @@ pub struct ContainerRef<'a> {
 
 impl<'a> ContainerRef<'a> {
     pub fn pod_ref(&self) -> NamespacedName<'a> {
-        NamespacedName {
-            namespace: self.namespace,
-            name: self.pod,
-        }
+        NamespacedName::new(self.namespace, self.pod)
     }
 }
 
@@ -128,7 +128,6 @@ pub trait Backend {
         resource: &MySQLCluster,
     ) -> impl Future<Output = Result<(), PluginError>>;
 
-    /// Applies a merge patch to a MySQLCluster.
     fn patch_cluster(
         &self,
         target: NamespacedName<'_>,
@@ -140,7 +139,6 @@ pub trait Backend {
         lease: NamespacedName<'_>,
     ) -> impl Future<Output = Result<String, PluginError>>;
 
-    /// Runs a command in a container.
     fn exec(
         &self,
         container: ContainerRef<'_>,
@@ -239,6 +237,5 @@ pub trait Backend {
 
     fn now(&self) -> Timestamp;
 
-    /// Gets the API server's version.
     fn server_version(&self) -> impl Future<Output = Result<String, PluginError>>;
 }

@@ -29,10 +29,7 @@ pub struct Invocation<'a> {
 
 impl Invocation<'_> {
     pub(crate) fn object_ref<'a>(&'a self, name: &'a str) -> NamespacedName<'a> {
-        NamespacedName {
-            namespace: &self.namespace,
-            name,
-        }
+        NamespacedName::new(&self.namespace, name)
     }
 
     pub(crate) fn is_json(&self) -> bool {
@@ -40,7 +37,6 @@ impl Invocation<'_> {
     }
 }
 
-/// Runs the subcommand and writes its output to `out`.
 pub async fn run(
     invocation: &Invocation<'_>,
     backend: &impl Backend,

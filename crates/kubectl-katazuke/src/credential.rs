@@ -7,13 +7,12 @@ use serde::Serialize;
 use tokio::io::AsyncWrite;
 
 use crate::PluginError;
-use crate::backend::{Backend, NamespacedName};
+use crate::backend::Backend;
 use crate::cli::CredentialFormat;
 use crate::command::{Invocation, print_json, print_text};
 use crate::exit::ExitStatus;
 use crate::text::format_table;
 
-/// The contents of the application's Secret.
 #[derive(Debug, Serialize)]
 struct Credential {
     user: String,
@@ -37,26 +36,25 @@ pub(crate) async fn run(
     backend.get_cluster(target).await?;
     // Must match the name that the operator uses (docs/deletion.md).
     let name = format!("{cluster}-app");
-    let secret_ref = NamespacedName {
-        name: &name,
-        ..target
-    };
+    let secret_ref = invocation.object_ref(&name);
     let credential = parse_secret(&name, backend.get_secret(secret_ref).await?)?;
-    match (format, invocation.is_json()) {
-        (Some(_), true) => Err(PluginError::refused(
-            "--format cannot be combined with --output json",
-        )),
-        (None, true) => print_json(out, &credential).await,
-        (None, false) => print_text(out, &format_text(&credential)).await,
-        (Some(CredentialFormat::Env), false) => print_text(out, &format_env(&credential)).await,
-        (Some(CredentialFormat::Uri), false) => {
-            print_text(out, &format!("{}\n", credential.uri)).await
+    if invocation.is_json() {
+        if format.is_some() {
+            return Err(PluginError::refused(
+                "--format cannot be combined with --output json",
+            ));
         }
-        (Some(CredentialFormat::MyCnf), false) => {
-            print_text(out, &format_my_cnf(&credential)).await
-        }
-        (Some(CredentialFormat::Ca), false) => print_text(out, &credential.ca).await,
-    }?;
+        print_json(out, &credential).await?;
+    } else {
+        let text = match format {
+            None => format_text(&credential),
+            Some(CredentialFormat::Env) => format_env(&credential),
+            Some(CredentialFormat::Uri) => format!("{}\n", credential.uri),
+            Some(CredentialFormat::MyCnf) => format_my_cnf(&credential),
+            Some(CredentialFormat::Ca) => credential.ca,
+        };
+        print_text(out, &text).await?;
+    }
     Ok(ExitStatus::Success)
 }
 

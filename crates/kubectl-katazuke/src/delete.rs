@@ -19,10 +19,8 @@ use crate::exit::ExitStatus;
 use crate::game_day;
 use crate::text::format_table;
 
-/// The mode selected by `--dry-run` and `--yes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DeleteMode {
-    /// Print the preview.
     DryRun,
     /// Print the preview, then fail because `--yes` is missing.
     Unconfirmed,
@@ -40,7 +38,6 @@ impl DeleteMode {
     }
 }
 
-/// The effect of the deletion on one PVC.
 #[derive(Debug, Serialize, PartialEq, Eq)]
 struct PvcPreview {
     #[serde(rename = "claim")]
@@ -53,7 +50,6 @@ struct PvcPreview {
     reason: String,
 }
 
-/// The effects of deleting a cluster.
 #[derive(Debug, Serialize, PartialEq, Eq)]
 struct DeletionPreview {
     cluster: String,
@@ -231,26 +227,19 @@ fn preview_pvc(
 }
 
 fn format_preview(preview: &DeletionPreview) -> String {
-    let DeletionPreview {
-        cluster,
-        namespace,
-        protected,
-        still_protected: _,
-        deleted_objects,
-        rbac_objects,
-        volumes,
-    } = preview;
+    let cluster = &preview.cluster;
+    let namespace = &preview.namespace;
     let mut text = format!(
         "Deleting {cluster} in {namespace} also deletes {}\n",
-        deleted_objects.join(", ")
+        preview.deleted_objects.join(", ")
     );
-    if *protected {
+    if preview.protected {
         text.push_str(
             "The API server will reject the deletion: spec.deletion.protection is true\n",
         );
     }
-    if !rbac_objects.is_empty() {
-        let rbac_objects = rbac_objects.join(", ");
+    if !preview.rbac_objects.is_empty() {
+        let rbac_objects = preview.rbac_objects.join(", ");
         let _ = writeln!(
             text,
             "Game day RBAC objects remain, if applied: {rbac_objects}. To remove them, run: kubectl \
@@ -258,14 +247,13 @@ fn format_preview(preview: &DeletionPreview) -> String {
              --filename -"
         );
     }
-    if volumes.is_empty() {
+    if preview.volumes.is_empty() {
         text.push_str("The cluster has no PVCs\n");
         return text;
     }
-    let header = ["PVC", "SIZE", "ROLE", "DATA", "REASON"]
-        .map(str::to_owned)
-        .to_vec();
-    let rows = volumes.iter().map(|volume| {
+    let header = ["PVC", "SIZE", "ROLE", "DATA", "REASON"];
+    let mut rows = vec![header.map(str::to_owned).to_vec()];
+    rows.extend(preview.volumes.iter().map(|volume| {
         let data = if volume.retained {
             "retained"
         } else {
@@ -279,8 +267,7 @@ fn format_preview(preview: &DeletionPreview) -> String {
         [&volume.pvc, &volume.size, role, data, &volume.reason]
             .map(str::to_owned)
             .to_vec()
-    });
-    let rows: Vec<Vec<String>> = std::iter::once(header).chain(rows).collect();
+    }));
     text.push_str(&format_table(&rows));
     text
 }

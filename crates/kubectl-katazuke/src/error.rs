@@ -2,7 +2,6 @@
 
 use crate::exit::ExitStatus;
 
-/// A user-facing error message with its exit code.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct PluginError {
@@ -11,12 +10,10 @@ pub struct PluginError {
 }
 
 impl PluginError {
-    /// An operation failed.
     pub fn failed(message: impl Into<String>) -> Self {
         Self::new(ExitStatus::Failed, message)
     }
 
-    /// The named object does not exist.
     pub fn not_found(message: impl Into<String>) -> Self {
         Self::new(ExitStatus::NotFound, message)
     }

@@ -2,7 +2,6 @@
 
 use std::process::ExitCode;
 
-/// The result of a subcommand.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ExitStatus {
     /// The command succeeded or had nothing to do.

@@ -14,12 +14,10 @@ use crate::command::{Invocation, print_text};
 use crate::exit::ExitStatus;
 use crate::instance::find_instance;
 
-/// The desired state of the instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FenceState {
     /// mysqld is stopped; the Pod and PVC are kept.
     Fenced,
-    /// The instance runs normally.
     Unfenced,
 }
 
@@ -39,16 +37,14 @@ pub(crate) async fn run(
         (FenceState::Fenced, false) => {
             validate_fence(&resource, instance)?;
             names.push(instance);
-            backend
-                .patch_cluster(target, &fence_patch(&resource, &names))
-                .await?;
+            let patch = fence_patch(&resource, &names);
+            backend.patch_cluster(target, &patch).await?;
             format_confirmation(&resource, instance, target.namespace)
         }
         (FenceState::Unfenced, true) => {
             names.retain(|name| *name != instance);
-            backend
-                .patch_cluster(target, &fence_patch(&resource, &names))
-                .await?;
+            let patch = fence_patch(&resource, &names);
+            backend.patch_cluster(target, &patch).await?;
             format!("{instance} is unfenced and will rejoin the cluster\n")
         }
         (FenceState::Unfenced, false) => {
@@ -60,7 +56,6 @@ pub(crate) async fn run(
     Ok(ExitStatus::Success)
 }
 
-/// Returns the names of the manually fenced instances.
 pub(crate) fn fenced_instances(resource: &MySQLCluster) -> Vec<&str> {
     let text = resource.annotations().get(FENCED);
     text.into_iter()

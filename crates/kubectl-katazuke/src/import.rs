@@ -60,11 +60,8 @@ pub(crate) async fn run(
     let report = dump::check(&client, &target, input).await.map_err(failed)?;
     let obstacles = report.obstacles();
     if invocation.is_json() {
-        print_json(
-            out,
-            &json!({"changes": report.changes, "obstacles": obstacles}),
-        )
-        .await?;
+        let summary = json!({"changes": report.changes, "obstacles": obstacles});
+        print_json(out, &summary).await?;
     } else {
         for change in &report.changes {
             print_text(out, &format!("{change}\n")).await?;

@@ -12,14 +12,9 @@ pub(crate) fn find_instance<'a>(
 ) -> Result<&'a InstanceStatus, PluginError> {
     let status = resource.status.as_ref();
     let instances = status.map_or(&[][..], |status| status.instances.as_slice());
-    let found = instances
-        .iter()
-        .find(|candidate| candidate.name == instance);
+    let found = instances.iter().find(|it| it.name == instance);
     found.ok_or_else(|| {
-        let names: Vec<&str> = instances
-            .iter()
-            .map(|candidate| candidate.name.as_str())
-            .collect();
+        let names: Vec<&str> = instances.iter().map(|it| it.name.as_str()).collect();
         let names = if names.is_empty() {
             "none yet".to_owned()
         } else {

@@ -51,7 +51,6 @@ pub use error::PluginError;
 use cli::Cli;
 use exit::ExitStatus;
 
-/// Runs the plugin with the process's arguments.
 pub fn main() -> ExitCode {
     // kube needs a process-wide crypto provider. An error means that it is already installed.
     let _installed = rustls::crypto::ring::default_provider().install_default();

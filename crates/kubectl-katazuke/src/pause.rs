@@ -8,7 +8,6 @@ use crate::backend::Backend;
 use crate::command::{Invocation, print_text};
 use crate::exit::ExitStatus;
 
-/// The desired reconciliation state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PauseState {
     /// The operator observes the cluster and reports its status.

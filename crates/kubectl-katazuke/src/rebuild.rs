@@ -48,14 +48,11 @@ pub(crate) async fn run(
             "is deleted after the longer of spec.rebuild.keepOldVolumeFor and keepArchiveFor"
         }
     };
-    print_text(
-        out,
-        &format!(
-            "Rebuilding re-clones {instance} onto a new PVC. The old PVC {volume} {retention}.\n\
+    let message = format!(
+        "Rebuilding re-clones {instance} onto a new PVC. The old PVC {volume} {retention}.\n\
              Warning: data that exists only on {volume} is permanently lost when it is deleted.\n"
-        ),
-    )
-    .await?;
+    );
+    print_text(out, &message).await?;
     if !yes {
         return Err(PluginError::refused(format!(
             "no rebuild was requested; to confirm, run: kubectl katazuke rebuild {cluster} \
@@ -66,14 +63,11 @@ pub(crate) async fn run(
     let value = format!("instance={instance} volume={uid}");
     let patch = json!({"metadata": {"annotations": {REBUILD_ANNOTATION: value}}});
     backend.patch_cluster(target, &patch).await?;
-    print_text(
-        out,
-        &format!(
-            "Rebuild requested. Check progress: kubectl katazuke status {cluster} --namespace \
+    let message = format!(
+        "Rebuild requested. Check progress: kubectl katazuke status {cluster} --namespace \
              {}\n",
-            target.namespace
-        ),
-    )
-    .await?;
+        target.namespace
+    );
+    print_text(out, &message).await?;
     Ok(ExitStatus::Success)
 }

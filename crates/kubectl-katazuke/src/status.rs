@@ -89,12 +89,8 @@ fn format_status(
         ("failover", &status.last_failover),
         ("switchover", &status.last_switchover),
     ] {
-        line(
-            label,
-            &change
-                .as_ref()
-                .map_or_else(|| "never".to_owned(), format_primary_change),
-        );
+        let change = change.as_ref().map(format_primary_change);
+        line(label, change.as_deref().unwrap_or("never"));
     }
     if let Some((spec, source)) = resource.spec.source.as_ref().zip(status.source.as_ref()) {
         let lag = source.lag_seconds.map(|seconds| match seconds {
@@ -141,27 +137,23 @@ fn format_warnings(warnings: &[ClusterWarning]) -> String {
 
 /// Lists retained PVCs, which cost money and appear nowhere else in the output.
 fn format_retained_pvcs(volumes: &[RetainedVolume]) -> String {
-    let lines: Vec<String> = volumes
-        .iter()
-        .map(|volume| {
-            let RetainedVolume {
-                name,
-                reason,
-                since: _,
-                delete_after,
-            } = volume;
-            let until = delete_after.as_ref().map_or_else(
-                || "until you delete it".to_owned(),
-                |at| format!("until {}", at.0),
-            );
-            format!("PVC {name} is retained {until}: {reason}\n")
-        })
-        .collect();
-    if lines.is_empty() {
-        String::new()
-    } else {
-        format!("\n{}", lines.concat())
+    paragraph(volumes.iter().map(|volume| {
+        let RetainedVolume { name, reason, .. } = volume;
+        let until = match &volume.delete_after {
+            Some(at) => format!("until {}", at.0),
+            None => "until you delete it".to_owned(),
+        };
+        format!("PVC {name} is retained {until}: {reason}\n")
+    }))
+}
+
+/// Joins the lines after a blank line, or returns nothing if there are none.
+fn paragraph(lines: impl Iterator<Item = String>) -> String {
+    let mut text: String = lines.collect();
+    if !text.is_empty() {
+        text.insert(0, '\n');
     }
+    text
 }
 
 fn health_severity(resource: &MySQLCluster) -> Severity {
@@ -202,13 +194,7 @@ fn format_ha_state(cluster: &str, record: &HaRecord) -> String {
         .map_or_else(String::new, |change| {
             format!("; {} {} is at step {}", change.kind, change.id, change.step)
         });
-    let HaRecord {
-        epoch, version, k, ..
-    } = *record;
-    format!(
-        "{}{change}",
-        text::format_ha_record(epoch, version, k, &ackers)
-    )
+    text::format_ha_record(record.epoch, record.version, record.k, &ackers) + &change
 }
 
 fn format_primary_change(change: &PrimaryChangeStatus) -> String {
@@ -217,14 +203,8 @@ fn format_primary_change(change: &PrimaryChangeStatus) -> String {
         .map_or_else(String::new, |gap| {
             format!(", write downtime {}.{:02} s", gap / 1000, gap % 1000 / 10)
         });
-    let PrimaryChangeStatus {
-        at,
-        from,
-        to,
-        reason,
-        write_gap_milliseconds: _,
-    } = change;
-    format!("{}: {from} → {to}{gap}: {reason}", at.0)
+    let PrimaryChangeStatus { at, from, to, .. } = change;
+    format!("{}: {from} → {to}{gap}: {}", at.0, change.reason)
 }
 
 fn instance_rows(
@@ -275,26 +255,14 @@ fn format_abnormal_conditions(conditions: &[Condition]) -> String {
         };
         condition.status != desired
     });
-    let lines: Vec<String> = abnormal
-        .map(|condition| {
-            let Condition {
-                type_,
-                status,
-                reason,
-                message,
-                last_transition_time,
-                observed_generation: _,
-            } = condition;
-            format!(
-                "{type_} is {status} since {} ({reason}): {}\n",
-                last_transition_time.0,
-                printable(message)
-            )
-        })
-        .collect();
-    if lines.is_empty() {
-        String::new()
-    } else {
-        format!("\n{}", lines.concat())
-    }
+    paragraph(abnormal.map(|condition| {
+        format!(
+            "{} is {} since {} ({}): {}\n",
+            condition.type_,
+            condition.status,
+            condition.last_transition_time.0,
+            condition.reason,
+            printable(&condition.message)
+        )
+    }))
 }

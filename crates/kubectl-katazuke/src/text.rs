@@ -4,22 +4,19 @@ use std::ffi::OsStr;
 
 use api::Role;
 
-/// Whether to color the output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ColorMode {
-    /// Use ANSI colors.
     Enabled,
-    /// Print plain text.
     Disabled,
 }
 
 impl ColorMode {
     /// Enables color on a terminal, unless `NO_COLOR` is set and not empty (no-color.org).
     pub fn detect(is_terminal: bool, no_color: Option<&OsStr>) -> Self {
-        match (is_terminal, no_color) {
-            (true, Some(value)) if !value.is_empty() => Self::Disabled,
-            (true, Some(_) | None) => Self::Enabled,
-            (false, _) => Self::Disabled,
+        if is_terminal && no_color.is_none_or(OsStr::is_empty) {
+            Self::Enabled
+        } else {
+            Self::Disabled
         }
     }
 
@@ -36,7 +33,6 @@ impl ColorMode {
     }
 }
 
-/// Determines the color of highlighted text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Severity {
     Normal,
@@ -52,7 +48,6 @@ pub(crate) fn role_name(role: Role) -> &'static str {
     }
 }
 
-/// Summarizes the HA record.
 pub(crate) fn format_ha_record(epoch: u64, version: u64, k: u32, ackers: &[String]) -> String {
     let replicas = if ackers.is_empty() {
         "none".to_owned()

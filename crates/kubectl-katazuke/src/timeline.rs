@@ -39,18 +39,14 @@ pub(crate) async fn run(
         print_json(out, &entries).await?;
     } else if entries.is_empty() {
         let namespace = target.namespace;
-        print_text(
-            out,
-            &format!("No recent events for {cluster} in namespace {namespace}\n"),
-        )
-        .await?;
+        let message = format!("No recent events for {cluster} in namespace {namespace}\n");
+        print_text(out, &message).await?;
     } else {
         print_text(out, &format_entries(invocation.color, &entries)).await?;
     }
     Ok(ExitStatus::Success)
 }
 
-/// Returns the cluster's events, sorted by first occurrence.
 fn timeline_entries(events: &[Event], cluster: &str) -> Vec<TimelineEntry> {
     let matching = events
         .iter()

@@ -6,7 +6,7 @@ use api::MySQLCluster;
 use kube::ResourceExt;
 use serde::Serialize;
 use tokio::io::AsyncWrite;
-use wire::explanation::{Instance, Member, State};
+use wire::explanation::{Instance, Member};
 
 use crate::PluginError;
 use crate::backend::Backend;
@@ -24,7 +24,6 @@ struct Topology {
     /// The reporting operator Pod, or `None` if the data comes from the status.
     operator: Option<String>,
     seen_at: Option<String>,
-    /// The error from querying the operator.
     #[serde(rename = "unheard")]
     operator_error: Option<String>,
     epoch: Option<u64>,
@@ -121,20 +120,16 @@ fn format_instance_state(instance: &Instance) -> String {
     if instance.server_uuid.is_some() && !(has("writes") || has("reads") || has("opening")) {
         words.push("closed".to_owned());
     }
-    for State {
-        name,
-        value,
-        message,
-    } in &instance.states
-    {
-        words.push(if let Some(message) = message {
+    for state in &instance.states {
+        let name = &state.name;
+        words.push(if let Some(message) = &state.message {
             // One line, spelled as in the output of `explain`.
             let message = message
                 .replace('"', "'")
                 .replace('#', "no. ")
                 .replace('\n', " ");
             format!("{name}=\"{message}\"")
-        } else if let Some(value) = value {
+        } else if let Some(value) = &state.value {
             format!("{name}={value}")
         } else if name == "writes" && has("source") {
             // Only the source's transactions are written.
@@ -152,10 +147,8 @@ fn topology_from_status(resource: &MySQLCluster, reason: &str) -> Topology {
     let cluster = resource.name_any();
     let record = status.ha.as_ref();
     let ackers = record
-        .map(|record| record.ackers.as_slice())
-        .unwrap_or_default();
-    let ackers = ackers
-        .iter()
+        .into_iter()
+        .flat_map(|record| &record.ackers)
         .map(|acker| format!("{cluster}-{}", acker.ordinal));
     let nodes = status.instances.iter().map(|instance| TopologyNode {
         name: instance.name.clone(),
@@ -182,38 +175,30 @@ fn topology_from_status(resource: &MySQLCluster, reason: &str) -> Topology {
 }
 
 fn format_topology(topology: &Topology) -> String {
-    let Topology {
-        cluster,
-        namespace,
-        situation,
-        operator,
-        seen_at,
-        operator_error,
-        epoch,
-        version,
-        k,
-        ackers,
-        next,
-        instances,
-    } = topology;
-    let origin = match operator {
+    let cluster = &topology.cluster;
+    let namespace = &topology.namespace;
+    let situation = &topology.situation;
+    let ackers = &topology.ackers;
+    let origin = match &topology.operator {
         Some(operator) => format!(
             "observed by operator Pod {operator} at {}",
-            or_dash(seen_at.as_deref())
+            or_dash(topology.seen_at.as_deref())
         ),
         None => "according to its status".to_owned(),
     };
     let mut lines = vec![format!("{cluster} in {namespace}: {situation}, {origin}")];
-    if let (Some(epoch), Some(version), Some(k)) = (epoch, version, k) {
-        let record = text::format_ha_record(*epoch, *version, *k, ackers);
+    if let (Some(epoch), Some(version), Some(k)) = (topology.epoch, topology.version, topology.k) {
+        let record = text::format_ha_record(epoch, version, k, ackers);
         lines.push(format!("  HA record  {record}"));
     }
-    for (number, line) in next.iter().flat_map(|next| next.lines().enumerate()) {
+    let next = topology.next.as_deref().unwrap_or_default();
+    for (number, line) in next.lines().enumerate() {
         let label = if number == 0 { "next" } else { "" };
         lines.push(format!("  {label:<9}  {line}"));
     }
-    lines.push(format!("\n{}", format_instances(instances, ackers)));
-    if let Some(reason) = operator_error {
+    let table = format_instances(&topology.instances, ackers);
+    lines.push(format!("\n{table}"));
+    if let Some(reason) = &topology.operator_error {
         lines.push(format!(
             "Replication sources and lag are unavailable: {reason}\n"
         ));
@@ -296,6 +281,7 @@ fn append_replicas<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wire::explanation::State;
 
     fn render_tree(sources: &[(&str, Option<&str>)]) -> Vec<String> {
         let nodes: Vec<TopologyNode> = sources

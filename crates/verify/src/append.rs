@@ -5,7 +5,7 @@ use mysql_async::prelude::Queryable;
 use tokio::time::timeout;
 
 use super::connect::MysqlSession;
-use super::history::{AppendPosition, WriteOutcome};
+use super::history::AppendPosition;
 use super::tables::AppendLogTables;
 use super::writer::{PendingWrite, WorkloadState};
 
@@ -34,8 +34,7 @@ impl WorkloadState {
         };
         // No COMMIT was sent, so the write definitely failed. Dropping the connection rolls back
         // the transaction.
-        let why = format!("failed before COMMIT: {cause}");
-        self.record_attempt(pending, WriteOutcome::Failed { why }, None);
+        self.record_failure(pending, format!("failed before COMMIT: {cause}"));
         None
     }
 }

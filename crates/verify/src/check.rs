@@ -10,7 +10,6 @@ use super::history::{WriteHistory, WriteOutcome};
 pub struct DurabilityCheck {
     pub attempted: usize,
     pub acknowledged: usize,
-    /// The number of writes with an unknown outcome.
     pub unknown: usize,
     /// Writes that must be present but are missing. Any entry is a violation.
     pub lost: BTreeSet<u64>,
@@ -129,14 +128,12 @@ fn extend_term_chain<'a>(
             server: server.to_owned(),
             started_by_micros,
         };
-        longest.insert(
-            server,
-            Rc::new(TermChain {
-                term,
-                length,
-                before,
-            }),
-        );
+        let chain = TermChain {
+            term,
+            length,
+            before,
+        };
+        longest.insert(server, Rc::new(chain));
     }
 }
 

@@ -48,13 +48,9 @@ impl FromStr for ServerAddress {
             },
         };
         let port = port.map_or(Ok(MYSQL_PORT), str::parse);
-        match (host.is_empty(), port) {
-            (false, Ok(port)) => Ok(Self {
-                host: host.to_owned(),
-                port,
-            }),
-            (true, _) | (_, Err(_)) => Err(invalid()),
-        }
+        let port = port.ok().filter(|_| !host.is_empty()).ok_or_else(invalid)?;
+        let host = host.to_owned();
+        Ok(Self { host, port })
     }
 }
 
@@ -161,7 +157,6 @@ impl MysqlEndpoint {
     }
 }
 
-/// Which servers are acceptable for a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ServerRequirement {
     /// A server with `read_only` off.
@@ -182,14 +177,12 @@ fn ssl_options(tls: &TlsMode) -> Option<SslOpts> {
     }
 }
 
-/// A connection and the UUID of its server.
 pub(crate) struct MysqlSession {
     pub(crate) connection: Conn,
     pub(crate) server: String,
 }
 
 impl MysqlSession {
-    /// Whether the server meets the requirement.
     pub(crate) async fn satisfies(
         &mut self,
         requirement: ServerRequirement,
@@ -213,19 +206,14 @@ const DEFINITE_FAILURE_CODES: [u16; 6] = [
     1205, // ER_LOCK_WAIT_TIMEOUT
 ];
 
-/// Classifies an error as a definite failure or an unknown outcome.
 pub(crate) fn classify_write_error(error: &mysql_async::Error) -> WriteOutcome {
     let why = error.to_string();
-    match error {
-        mysql_async::Error::Server(cause) if DEFINITE_FAILURE_CODES.contains(&cause.code) => {
-            WriteOutcome::Failed { why }
-        }
-        mysql_async::Error::Server(_)
-        | mysql_async::Error::Driver(_)
-        | mysql_async::Error::Io(_)
-        | mysql_async::Error::Other(_)
-        | mysql_async::Error::Url(_) => WriteOutcome::Unknown { why },
+    if let mysql_async::Error::Server(cause) = error
+        && DEFINITE_FAILURE_CODES.contains(&cause.code)
+    {
+        return WriteOutcome::Failed { why };
     }
+    WriteOutcome::Unknown { why }
 }
 
 #[cfg(test)]

@@ -26,18 +26,9 @@ pub async fn read_all_servers(
     time_limit: Duration,
 ) -> Vec<ServerReadResult> {
     let deadline = Instant::now() + time_limit;
-    let reading = read_until_complete(
-        endpoint,
-        ServerRequirement::Writable,
-        history,
-        tables,
-        deadline,
-    )
-    .await;
-    let executed = reading
-        .as_ref()
-        .ok()
-        .map(|snapshot| snapshot.executed.clone());
+    let writable = ServerRequirement::Writable;
+    let reading = read_until_complete(endpoint, writable, history, tables, deadline).await;
+    let executed = reading.as_ref().ok().map(|it| it.executed.clone());
     let mut read_results = vec![ServerReadResult {
         address: endpoint.address.to_string(),
         catch_up_state: CatchUpState::Endpoint,
@@ -50,9 +41,8 @@ pub async fn read_all_servers(
         read_results.push(read_result.await);
     }
     let reread_endpoint = || async {
-        let reading =
-            reconnect_and_read(endpoint, ServerRequirement::Writable, tables, deadline).await;
-        reading
+        reconnect_and_read(endpoint, writable, tables, deadline)
+            .await
             .map(|snapshot| snapshot.ids)
             .map_err(|error| format_error_chain(&error))
     };
@@ -198,12 +188,12 @@ async fn wait_for_gtid_set(
     let waiting = session
         .connection
         .exec_first::<u8, _, _>(query, (executed, remaining));
-    let behind =
-        || CatchUpState::Behind("timed out waiting for the endpoint's GTID set".to_owned());
     match timeout(Duration::from_secs(remaining + 1), waiting).await {
         Ok(Ok(Some(0))) => CatchUpState::CaughtUp,
         Ok(Err(error)) => CatchUpState::Behind(error.to_string()),
-        Ok(Ok(_)) | Err(_) => behind(),
+        Ok(Ok(_)) | Err(_) => {
+            CatchUpState::Behind("timed out waiting for the endpoint's GTID set".to_owned())
+        }
     }
 }
 

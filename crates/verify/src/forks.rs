@@ -12,7 +12,6 @@ use super::read::AppendLogEntry;
 /// applied writes in different orders.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct LogFork {
-    /// The log number.
     pub log: u32,
     pub position: u64,
     /// The IDs of the conflicting writes.

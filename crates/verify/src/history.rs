@@ -30,7 +30,6 @@ pub enum WriteOutcome {
 /// The position of an append, determined while its log was locked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppendPosition {
-    /// The log number.
     pub log: u32,
     /// The position in the log, starting at 1.
     pub position: u64,
@@ -63,7 +62,6 @@ impl WriteAttempt {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "line")]
 pub enum HistoryLine {
-    /// The header.
     Begin {
         /// The wall-clock time to which attempt times are relative.
         wall_micros: u64,
@@ -78,7 +76,6 @@ pub enum HistoryLine {
     },
 }
 
-/// A malformed or incomplete history.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidHistoryError {
     #[error("failed to parse a history line")]
@@ -106,7 +103,6 @@ pub struct WriteHistory {
 }
 
 impl WriteHistory {
-    /// Builds a complete history for tests.
     #[cfg(test)]
     pub(crate) fn from_attempts(attempts: Vec<WriteAttempt>) -> Self {
         Self {
@@ -129,7 +125,6 @@ impl WriteHistory {
         Ok(())
     }
 
-    /// Adds one parsed line.
     pub(crate) fn push_line(&mut self, line: HistoryLine) {
         match line {
             HistoryLine::Begin { wall_micros, place } => {
@@ -141,7 +136,6 @@ impl WriteHistory {
         }
     }
 
-    /// Returns the number of bytes parsed so far.
     pub fn bytes_consumed(&self) -> u64 {
         self.bytes_consumed
     }
@@ -159,7 +153,6 @@ impl WriteHistory {
         }
     }
 
-    /// Converts a time in this history to wall-clock time.
     pub fn to_wall_micros(&self, micros: u64) -> u64 {
         self.wall_micros.unwrap_or_default() + micros
     }

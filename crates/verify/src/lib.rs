@@ -63,7 +63,6 @@ const EXIT_ERROR: u8 = 1;
 const EXIT_VIOLATION: u8 = 3;
 const EXIT_INCONCLUSIVE: u8 = 4;
 
-/// Runs `katazuke verify`.
 pub fn main(options: &VerifyOptions) -> ExitCode {
     // Select one crypto provider for both libraries that use TLS. An error means that the caller
     // has already installed one.

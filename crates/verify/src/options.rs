@@ -139,12 +139,10 @@ impl VerifyOptions {
 
     /// Reads the password and strips trailing newlines, which editors add.
     fn read_password(&self) -> Result<String, OptionsError> {
-        let text = self
-            .password_file
-            .as_ref()
-            .map(read_file)
-            .transpose()?
-            .unwrap_or_default();
+        let text = match &self.password_file {
+            Some(path) => read_file(path)?,
+            None => String::new(),
+        };
         Ok(text.trim_end_matches(['\r', '\n']).to_owned())
     }
 }

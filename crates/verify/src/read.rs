@@ -11,7 +11,7 @@ use super::request::MysqlRequestError;
 use super::tables::{AppendLogTables, WorkloadTables};
 
 /// Enough to read 100,000 rows on a busy machine.
-const READ_TIMEOUT_SECONDS: u64 = 60;
+const READ_TIMEOUT: Duration = Duration::from_mins(1);
 /// `ER_BAD_DB_ERROR` and `ER_NO_SUCH_TABLE`.
 const MISSING_TABLE_CODES: [u16; 2] = [1049, 1146];
 
@@ -25,14 +25,12 @@ pub struct TableSnapshot {
     pub checksum: Option<u64>,
     /// The IDs of all writes in the set table and the logs.
     pub ids: BTreeSet<u64>,
-    /// The entries of all logs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub entries: Vec<AppendLogEntry>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppendLogEntry {
-    /// The log number.
     pub log: u32,
     /// The position in the log, starting at 1.
     pub position: u64,
@@ -47,10 +45,9 @@ pub(crate) async fn read_tables(
     session: MysqlSession,
     tables: &WorkloadTables,
 ) -> Result<TableSnapshot, MysqlRequestError> {
-    let time_limit = Duration::from_secs(READ_TIMEOUT_SECONDS);
     let request = query_snapshot(session, tables);
     endpoint
-        .with_timeout("read the test tables on", time_limit, request)
+        .with_timeout("read the test tables on", READ_TIMEOUT, request)
         .await
 }
 
@@ -83,7 +80,12 @@ async fn query_snapshot(
         let rows = connection.query(query).await;
         entries = empty_if_table_missing(rows)?
             .into_iter()
-            .map(entry_from_row)
+            .map(|(log, position, id, previous)| AppendLogEntry {
+                log,
+                position,
+                id,
+                previous,
+            })
             .collect();
     }
     ids.extend(entries.iter().map(|entry| entry.id));
@@ -100,15 +102,6 @@ async fn query_snapshot(
         ids,
         entries,
     })
-}
-
-fn entry_from_row((log, position, id, previous): (u32, u64, u64, u64)) -> AppendLogEntry {
-    AppendLogEntry {
-        log,
-        position,
-        id,
-        previous,
-    }
 }
 
 fn empty_if_table_missing<T>(

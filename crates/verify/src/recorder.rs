@@ -10,7 +10,6 @@ use super::history::{HistoryLine, InvalidHistoryError, WriteAttempt, WriteHistor
 use super::tables::TableLocation;
 use super::wall_micros;
 
-/// The history could not be written or read.
 #[derive(Debug, thiserror::Error)]
 pub enum HistoryFileError {
     #[error("failed to access history file {path}")]
@@ -22,20 +21,16 @@ pub enum HistoryFileError {
     Invalid(#[from] InvalidHistoryError),
 }
 
-/// Appends write attempts to a history.
 #[derive(Debug)]
 pub struct HistoryRecorder {
     file: Option<HistoryFile>,
     history: WriteHistory,
-    attempt_count: u64,
 }
 
-/// Whether to flush the history file after a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FlushMode {
     /// More lines are queued, so keep buffering.
     Buffered,
-    /// Flush now.
     Immediate,
 }
 
@@ -49,15 +44,12 @@ impl HistoryRecorder {
         let mut recorder = Self {
             file: path.map(HistoryFile::create).transpose()?,
             history: WriteHistory::default(),
-            attempt_count: 0,
         };
-        recorder.append_line(
-            HistoryLine::Begin {
-                wall_micros,
-                place: location,
-            },
-            FlushMode::Immediate,
-        )?;
+        let header = HistoryLine::Begin {
+            wall_micros,
+            place: location,
+        };
+        recorder.append_line(header, FlushMode::Immediate)?;
         Ok(recorder)
     }
 
@@ -66,18 +58,16 @@ impl HistoryRecorder {
         attempt: WriteAttempt,
         flush_mode: FlushMode,
     ) -> Result<(), HistoryFileError> {
-        self.attempt_count += 1;
         self.append_line(HistoryLine::Attempt(attempt), flush_mode)
     }
 
-    /// Returns the history recorded so far.
     pub fn history(&self) -> &WriteHistory {
         &self.history
     }
 
     /// Writes the end marker. Call this after all writers have stopped.
     pub fn finish(mut self) -> Result<WriteHistory, HistoryFileError> {
-        let attempts = self.attempt_count;
+        let attempts = self.history.attempts.len() as u64;
         self.append_line(HistoryLine::End { attempts }, FlushMode::Immediate)?;
         Ok(self.history)
     }

@@ -23,7 +23,6 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 /// Limits the probes in flight while the server is unresponsive.
 const MAX_CONCURRENT_PROBES: usize = 40;
 
-/// An error that prevents a report.
 #[derive(Debug, thiserror::Error)]
 pub enum VerifyError {
     #[error(transparent)]
@@ -71,10 +70,8 @@ pub async fn verify(
     if options.keep {
         return result;
     }
-    match (
-        result,
-        drop_workload_tables(&endpoint, &location, settle).await,
-    ) {
+    let dropped = drop_workload_tables(&endpoint, &location, settle).await;
+    match (result, dropped) {
         (result, Ok(())) => result,
         (Ok(mut report), Err(error)) => {
             report.notes.push(format!(
@@ -144,11 +141,18 @@ async fn record_workload(
         record_history(file.as_deref(), Some(recorded_location), attempts)
     });
     let (stop, stop_requested) = watch::channel(false);
-    let writing = run_write_workload(
-        workload_config(options, endpoint, location),
-        sender.clone(),
-        stop_requested,
-    );
+    let config = WorkloadConfig {
+        endpoint: endpoint.clone(),
+        tables: location.tables(),
+        clients: options.clients,
+        pause: Duration::from_secs(1) * options.clients / options.rate,
+        probe_interval: PROBE_INTERVAL,
+        max_concurrent_probes: MAX_CONCURRENT_PROBES,
+        // A timestamp avoids reusing the IDs of an earlier run.
+        first_id: wall_micros(),
+        track_gtids: true,
+    };
+    let writing = run_write_workload(config, sender.clone(), stop_requested);
     let stop_trigger = async {
         tokio::select! {
             () = tokio::time::sleep(Duration::from_secs(options.seconds)) => {}
@@ -168,23 +172,5 @@ async fn record_workload(
             path: options.history.clone().unwrap_or_default(),
             source: std::io::Error::other(source),
         })?,
-    }
-}
-
-fn workload_config(
-    options: &VerifyOptions,
-    endpoint: &MysqlEndpoint,
-    location: &TableLocation,
-) -> WorkloadConfig {
-    WorkloadConfig {
-        endpoint: endpoint.clone(),
-        tables: location.tables(),
-        clients: options.clients,
-        pause: Duration::from_secs(1) * options.clients / options.rate,
-        probe_interval: PROBE_INTERVAL,
-        max_concurrent_probes: MAX_CONCURRENT_PROBES,
-        // A timestamp avoids reusing the IDs of an earlier run.
-        first_id: wall_micros(),
-        track_gtids: true,
     }
 }

@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use super::connect::{MysqlEndpoint, ServerRequirement};
 use super::request::MysqlRequestError;
 
-/// The table name prefix of `katazuke verify`.
 const DEFAULT_TABLE_PREFIX: &str = "katazuke_verify";
 const SET: &str = "set";
 const HEADS: &str = "heads";
@@ -35,9 +34,7 @@ pub struct WorkloadTables {
 pub struct AppendLogTables {
     /// The table with each log's last position. An append locks its log's row.
     pub heads: String,
-    /// The table of appended entries.
     pub entries: String,
-    /// The number of logs.
     pub count: u32,
 }
 
@@ -56,7 +53,6 @@ fn default_prefix() -> String {
     DEFAULT_TABLE_PREFIX.to_owned()
 }
 
-/// The definition of the set table.
 pub(crate) const SET_COLUMNS: &str = "(id BIGINT UNSIGNED PRIMARY KEY, \
     client INT UNSIGNED NOT NULL, server_uuid CHAR(36) NOT NULL) ENGINE=InnoDB";
 const HEADS_COLUMNS: &str = "(log INT UNSIGNED PRIMARY KEY, \
@@ -136,7 +132,6 @@ impl TableLocation {
         })
     }
 
-    /// Returns the qualified table names.
     pub fn tables(&self) -> WorkloadTables {
         WorkloadTables {
             set: self.qualified_name(SET),

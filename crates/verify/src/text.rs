@@ -40,19 +40,15 @@ impl Display for VerifyReport {
         for note in &self.notes {
             writeln!(f, "note: {note}")?;
         }
-        self.write_violations(f)?;
+        write_list(f, "lost", self.lost, &self.lost_writes)?;
+        let rows = &self.never_attempted_writes;
+        write_list(f, "unexpected row", self.never_attempted, rows)?;
+        write_list(f, "fork", self.forked, &self.forks)?;
         writeln!(f, "{}", self.summary_line())
     }
 }
 
 impl VerifyReport {
-    fn write_violations(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write_list(f, "lost", self.lost, &self.lost_writes)?;
-        let rows = &self.never_attempted_writes;
-        write_list(f, "unexpected row", self.never_attempted, rows)?;
-        write_list(f, "fork", self.forked, &self.forks)
-    }
-
     fn summary_line(&self) -> String {
         match self.outcome {
             VerifyOutcome::Passed => {
@@ -132,12 +128,8 @@ impl Display for LostWrite {
 
 impl Display for LogFork {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let Self {
-            log,
-            position,
-            writes,
-        } = self;
-        let ids: Vec<String> = writes.iter().map(u64::to_string).collect();
+        let Self { log, position, .. } = self;
+        let ids: Vec<String> = self.writes.iter().map(u64::to_string).collect();
         write!(
             f,
             "log {log}, position {position}: writes {}",

@@ -27,7 +27,6 @@ pub struct WorkloadConfig {
     /// The pause between a client's writes.
     pub pause: Duration,
     pub probe_interval: Duration,
-    /// The maximum number of probes in flight.
     pub max_concurrent_probes: usize,
     pub first_id: u64,
     /// Whether to query the GTID of each acknowledged write.
@@ -141,7 +140,7 @@ impl WorkloadState {
                     started_micros,
                     ..pending
                 };
-                self.record_attempt(pending, WriteOutcome::Failed { why }, None);
+                self.record_failure(pending, why);
             }
         }
     }
@@ -199,7 +198,7 @@ impl WorkloadState {
                 (WriteOutcome::Unknown { why }, None)
             }
         };
-        self.record_attempt_at(pending, answer, link, ended_micros);
+        self.record_attempt(pending, answer, link, ended_micros);
         session
     }
 
@@ -226,33 +225,28 @@ impl WorkloadState {
         }
     }
 
-    /// Records an attempt that completed just now.
-    pub(crate) fn record_attempt(
-        &self,
-        pending: PendingWrite,
-        answer: WriteOutcome,
-        link: Option<AppendPosition>,
-    ) {
-        self.record_attempt_at(pending, answer, link, self.now_micros());
+    /// Records an attempt that has just failed without a commit.
+    pub(crate) fn record_failure(&self, pending: PendingWrite, why: String) {
+        self.record_attempt(
+            pending,
+            WriteOutcome::Failed { why },
+            None,
+            self.now_micros(),
+        );
     }
 
-    fn record_attempt_at(
+    fn record_attempt(
         &self,
         pending: PendingWrite,
         answer: WriteOutcome,
         link: Option<AppendPosition>,
         ended_micros: u64,
     ) {
-        let PendingWrite {
-            id,
-            client,
-            started_micros,
-        } = pending;
         // Sending fails only if the recorder has failed, and it reports its own error.
         let _ = self.attempts.send(WriteAttempt {
-            id,
-            client,
-            started_micros,
+            id: pending.id,
+            client: pending.client,
+            started_micros: pending.started_micros,
             ended_micros,
             answer,
             link,

@@ -71,12 +71,8 @@ impl DumpConnection {
              @source_heartbeat_period={HEARTBEAT_NANOSECONDS}, @replica_uuid={}",
             quote::literal(reader_uuid)
         );
-        write_packet(
-            &mut stream,
-            0,
-            &[&[COM_QUERY], settings.as_bytes()].concat(),
-        )
-        .await?;
+        let query = [&[COM_QUERY], settings.as_bytes()].concat();
+        write_packet(&mut stream, 0, &query).await?;
         read_reply(&mut stream).await?;
         write_packet(&mut stream, 0, &dump_request(skipped)?).await?;
         Ok(Self {

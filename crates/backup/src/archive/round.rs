@@ -35,7 +35,6 @@ pub(super) struct CaughtUp {
     pub(super) complete_until: Timestamp,
 }
 
-/// The archiver's state between rounds.
 pub(super) struct Archiver<'a> {
     options: &'a ArchiveOptions,
     pub(super) tail: ArchiveTail<'a>,

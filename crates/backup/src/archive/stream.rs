@@ -21,7 +21,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// A binary log dump from one server.
 pub(super) struct BinlogStream {
     connection: DumpConnection,
     pub(super) server_uuid: String,

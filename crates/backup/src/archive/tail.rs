@@ -29,7 +29,6 @@ const BUFFERED_BYTES_MAX: u64 = 4 << 20;
 /// The newest segment, and the series of the primary that it was last compared with.
 pub(super) type ArchiveEnd = Option<(SegmentHeader, Series)>;
 
-/// Appends transactions to the archive.
 pub(super) struct ArchiveTail<'a> {
     store: Store,
     published: &'a watch::Sender<ArchiveEnd>,
@@ -171,12 +170,8 @@ impl<'a> ArchiveTail<'a> {
             return Ok(writer);
         }
         let previous = self.end.clone().unwrap_or_default();
-        let mut writer = SegmentWriter::new(
-            &self.store,
-            &previous,
-            stream.source(),
-            stream.origin.clone(),
-        )?;
+        let origin = stream.origin.clone();
+        let mut writer = SegmentWriter::new(&self.store, &previous, stream.source(), origin)?;
         writer.write(&stream.preamble()).await?;
         Ok(writer)
     }

@@ -36,7 +36,6 @@ pub(super) struct Verifier<'a> {
 }
 
 impl Verifier<'_> {
-    /// Restores the new backup.
     pub(super) async fn check_download(&self) -> Result<(), BackupError> {
         self.compare(self.manifest, None, "the uploaded backup")
             .await

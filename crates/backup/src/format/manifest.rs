@@ -15,7 +15,6 @@ pub(crate) const CLAIM_DIR: &str = "claims";
 /// Room for the checksums of 3 TiB of compressed data.
 pub(crate) const DOCUMENT_BYTES_MAX: usize = 32 << 20;
 
-/// Describes one backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Manifest {

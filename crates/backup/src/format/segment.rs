@@ -29,7 +29,6 @@ pub(crate) struct SegmentHeader {
     pub(crate) sequence: u64,
     /// The cluster's transactions before this segment.
     pub(crate) before: GtidSet,
-    /// The transactions in this segment.
     pub(crate) gtids: GtidSet,
     /// The part of `before` that the archive may lack. A backup must supply it.
     pub(crate) base: GtidSet,
@@ -112,7 +111,6 @@ pub(crate) fn parse_sequence(name: &str) -> Option<u64> {
     name.get(..12)?.parse().ok()
 }
 
-/// A downloaded segment.
 pub(crate) struct Segment {
     pub(crate) header: SegmentHeader,
     inline: Bytes,

@@ -66,7 +66,6 @@ impl Origin {
     }
 }
 
-/// Reads the settings to record.
 pub(crate) async fn read_settings(connection: &mut Conn) -> Result<Settings, mysql_async::Error> {
     connection.query_drop(SESSION_SETTINGS).await?;
     let statement = format!(

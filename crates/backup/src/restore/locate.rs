@@ -140,12 +140,7 @@ pub(super) async fn locate(
     }
     let mut existing = BTreeSet::new();
     for_each_segment(store, 0, |sequence| existing.extend([sequence])).await?;
-    // A backup proves that its first segment was written.
-    let newest_known = catalog
-        .backups
-        .iter()
-        .map(|it| it.manifest.first_segment)
-        .max();
+    let newest_known = catalog.newest_known_segment();
     let last = existing.last().copied().max(newest_known).unwrap_or(0);
     let end = read_header(store, last).await;
     let window = catalog.describe_window(store, end.as_ref().ok()).await;

@@ -18,7 +18,6 @@ use crate::{
 const FIXED_SETTINGS: [(&str, u64); 2] =
     [("lower_case_table_names", 0), ("innodb_page_size", 16384)];
 
-/// Where a replay stops.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Target {
     Latest,

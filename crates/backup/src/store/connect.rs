@@ -17,10 +17,8 @@ use crate::{
     cli::{Encryption, StoreOptions},
 };
 
-/// Looks up an environment variable.
 type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// Whether S3 uploads carry a checksum header.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Checksums {
     Sent,

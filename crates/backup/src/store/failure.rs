@@ -99,7 +99,6 @@ impl Failure {
     }
 }
 
-/// Returns the error for a store without space.
 pub(crate) fn full(problem: &str) -> BackupError {
     let message = format!(
         "{problem}. The store is full. Enlarge it, or lower spec.backup.keepFor and take a backup, \

@@ -46,7 +46,6 @@ pub(crate) struct ErrorLabels {
 }
 
 impl Metrics {
-    /// Registers all metrics.
     pub fn new() -> Arc<Self> {
         let mut metrics = Self {
             registry: Registry::with_prefix("katazuke_gameday"),
@@ -56,26 +55,16 @@ impl Metrics {
             panics: Counter::default(),
             leading: Gauge::default(),
         };
-        let Self {
-            registry,
-            cache,
-            api_writes,
-            errors,
-            panics,
-            leading,
-        } = &mut metrics;
-        registry.register_collector(Box::new(cache.clone()));
+        let registry = &mut metrics.registry;
+        registry.register_collector(Box::new(metrics.cache.clone()));
         let help = "Write requests to the Kubernetes API server";
-        registry.register("api_writes", help, api_writes.clone());
-        registry.register(
-            "errors",
-            "Failed reconciliations and watches, by step",
-            errors.clone(),
-        );
+        registry.register("api_writes", help, metrics.api_writes.clone());
+        let help = "Failed reconciliations and watches, by step";
+        registry.register("errors", help, metrics.errors.clone());
         let help = "Reconciliations that panicked";
-        registry.register("panics", help, panics.clone());
+        registry.register("panics", help, metrics.panics.clone());
         let help = "1 if this controller replica is the leader";
-        registry.register("leading", help, leading.clone());
+        registry.register("leading", help, metrics.leading.clone());
         Arc::new(metrics)
     }
 
@@ -175,7 +164,6 @@ impl fmt::Debug for ResourceCache {
 /// Namespace and name.
 type ClusterKey = (String, String);
 
-/// Metrics aggregated over the runs of one cluster.
 #[derive(Debug, Default, PartialEq)]
 struct ClusterRunMetrics {
     runs: BTreeMap<String, i64>,

@@ -28,10 +28,8 @@ pub use mysql::MySqlDatabase;
 /// How long to wait for the final epoch, which the reconciler normally supplies every second.
 const FINAL_EPOCH_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The interval between attempts to create the test tables.
 const CREATE_TABLES_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The cluster and credentials for test writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WriterTarget {
     pub namespace: String,
@@ -45,7 +43,6 @@ pub struct WriterTarget {
     pub ca_pem: String,
 }
 
-/// The database operations of a test writer.
 pub trait WorkloadDatabase: Send + Sync {
     /// Creates the test tables, replacing any leftovers.
     fn create_tables(&self, at: WriterTarget) -> BoxFuture<'static, Result<(), String>>;
@@ -357,12 +354,10 @@ impl WriterTask {
             } else {
                 FlushMode::Buffered
             };
-            let result = match &mut lock(&self.state).phase {
-                WriterPhase::Running(recorder) => recorder.record(attempt, more),
-                WriterPhase::Starting(_)
-                | WriterPhase::Verifying
-                | WriterPhase::Verified(_)
-                | WriterPhase::HistoryLost => return,
+            let result = if let WriterPhase::Running(recorder) = &mut lock(&self.state).phase {
+                recorder.record(attempt, more)
+            } else {
+                return;
             };
             if let Err(error) = result {
                 return self.mark_history_lost(&error);

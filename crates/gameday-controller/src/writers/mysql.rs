@@ -28,7 +28,6 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_mins(2);
 const DROP_TABLES_TIMEOUT: Duration = Duration::from_secs(10);
 const TABLE_PREFIX: &str = "katazuke_gameday";
 
-/// The database implementation for real MySQL servers.
 #[derive(Debug, Clone, Copy)]
 pub struct MySqlDatabase;
 
@@ -60,12 +59,9 @@ impl WriterTarget {
 impl WorkloadDatabase for MySqlDatabase {
     fn create_tables(&self, target: WriterTarget) -> BoxFuture<'static, Result<(), String>> {
         Box::pin(async move {
-            let created = recreate_tables(
-                &target.primary_endpoint(),
-                &target.table_location(),
-                CREATE_TABLES_TIMEOUT,
-            )
-            .await;
+            let endpoint = target.primary_endpoint();
+            let location = target.table_location();
+            let created = recreate_tables(&endpoint, &location, CREATE_TABLES_TIMEOUT).await;
             created.map_err(|error| format_error_chain(&error))
         })
     }
@@ -101,25 +97,16 @@ impl WorkloadDatabase for MySqlDatabase {
             });
             let instances: Vec<MysqlEndpoint> = hosts.map(|host| target.endpoint(host)).collect();
             let tables = target.table_location().tables();
-            read_all_servers(
-                &target.primary_endpoint(),
-                &instances,
-                &history,
-                &tables,
-                CATCH_UP_TIMEOUT,
-            )
-            .await
+            let endpoint = target.primary_endpoint();
+            read_all_servers(&endpoint, &instances, &history, &tables, CATCH_UP_TIMEOUT).await
         })
     }
 
     fn drop_tables(&self, target: WriterTarget) -> BoxFuture<'static, Result<(), String>> {
         Box::pin(async move {
-            let removed = drop_workload_tables(
-                &target.primary_endpoint(),
-                &target.table_location(),
-                DROP_TABLES_TIMEOUT,
-            )
-            .await;
+            let endpoint = target.primary_endpoint();
+            let location = target.table_location();
+            let removed = drop_workload_tables(&endpoint, &location, DROP_TABLES_TIMEOUT).await;
             removed.map_err(|error| format_error_chain(&error))
         })
     }

@@ -45,10 +45,7 @@ pub(super) fn fail_drill(
     status: GameDayRunStatus,
     reason: String,
 ) -> PhasePlan {
-    let before = status
-        .drills
-        .last()
-        .and_then(|drill| drill.generation_before);
+    let before = status.drills.last().and_then(|it| it.generation_before);
     if before.is_some_and(|before| before != cluster.generation) {
         let name = &observed.run.spec.run.cluster;
         let reason = format!(
@@ -173,7 +170,6 @@ pub(super) fn plan_fault_revert(observed: &Observed, mut status: GameDayRunStatu
     PhasePlan::requeue(status, observed)
 }
 
-/// The time by which all faults should have ended.
 #[derive(Clone, Copy)]
 struct FaultDeadline {
     at: Timestamp,
@@ -228,39 +224,27 @@ fn apply_verification_result(
     result: &VerificationResult,
 ) {
     let VerificationResult { writes, invariants } = result;
-    let mut unmet = Vec::new();
-    let mut verdict = status.verdict;
-    unmet.extend(
-        invariants
-            .iter()
-            .filter(|invariant| invariant.holds == Some(false)),
-    );
+    let with_result = |holds| invariants.iter().filter(move |it| it.holds == holds);
+    let mut unmet: Vec<&Invariant> = with_result(Some(false)).collect();
     if !unmet.is_empty() {
-        verdict = Some(Verdict::Fail);
-    } else if verdict == Some(Verdict::Pass) {
-        unmet.extend(
-            invariants
-                .iter()
-                .filter(|invariant| invariant.holds.is_none()),
-        );
-        verdict = unmet.first().map_or(verdict, |_| Some(Verdict::Invalid));
+        status.verdict = Some(Verdict::Fail);
+    } else if status.verdict == Some(Verdict::Pass) {
+        unmet.extend(with_result(None));
+        if !unmet.is_empty() {
+            status.verdict = Some(Verdict::Invalid);
+        }
     }
     let describe = |invariant: &Invariant| format!("{}: {}", invariant.name, invariant.why);
-    let findings: Vec<Finding> = unmet
-        .iter()
-        .map(|invariant| {
-            let drill = drill_for_lost_write(status, invariant.since.as_ref());
-            build_finding(observed, drill, describe(invariant))
-        })
-        .collect();
-    status.why = unmet
-        .first()
-        .map(|invariant| describe(invariant))
-        .or(status.why.take());
-    status.findings.extend(findings);
+    if let Some(first) = unmet.first() {
+        status.why = Some(describe(first));
+    }
+    for invariant in unmet {
+        let drill = drill_for_lost_write(status, invariant.since.as_ref());
+        let finding = build_finding(observed, drill, describe(invariant));
+        status.findings.push(finding);
+    }
     status.writes = Some(*writes);
     status.invariants.clone_from(invariants);
-    status.verdict = verdict;
 }
 
 /// Attributes a lost write to the first drill that ended after it was acknowledged, or else to the

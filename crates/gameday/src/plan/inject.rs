@@ -11,7 +11,6 @@ use crate::drill::{Drill, InjectionMethod};
 use crate::observed::{AgentFaultStatus, Observed, ObservedCluster, ObservedInstance};
 use crate::safety;
 
-/// How long to retry an injection.
 const INJECTION_TIMEOUT: SignedDuration = SignedDuration::from_secs(30);
 
 pub(super) fn plan_injection(
@@ -34,11 +33,7 @@ pub(super) fn plan_injection(
             fault.injected_at = Some(status_timestamp(observed));
         }
     }
-    let missing = record
-        .faults
-        .iter()
-        .find(|fault| fault.injected_at.is_none());
-    let Some(fault) = missing else {
+    let Some(fault) = record.faults.iter().find(|it| it.injected_at.is_none()) else {
         status.phase = RunPhase::Recovering;
         return PhasePlan::requeue(status, observed);
     };
@@ -53,19 +48,12 @@ pub(super) fn plan_injection(
         UnrelatedFailure::Absent => {}
         UnrelatedFailure::Possible => return PhasePlan::requeue(status, observed),
         UnrelatedFailure::Detected(reason) => {
-            return finish::abort_run(
-                observed,
-                status,
-                format!("Drill {name} was aborted before fault injection. {reason}"),
-            );
+            let reason = format!("Drill {name} was aborted before fault injection. {reason}");
+            return finish::abort_run(observed, status, reason);
         }
     }
-    let action = injection_action(
-        drill.method,
-        fault,
-        fault_id(observed, &name, fault),
-        cluster,
-    );
+    let id = fault_id(observed, &name, fault);
+    let action = injection_action(drill.method, fault, id, cluster);
     PhasePlan::with_action(status, action)
 }
 
@@ -147,30 +135,24 @@ fn injection_action(
     cluster: &ObservedCluster,
 ) -> Action {
     let instance = fault.instance.clone();
-    let target_id = fault.hits.clone();
+    let uid = fault.hits.clone();
     let cluster_uid = cluster.uid.clone();
     match method.for_target(&instance) {
-        InjectionMethod::DeletePod => Action::DeletePod {
-            instance,
-            uid: target_id,
-        },
-        InjectionMethod::EvictPod => Action::EvictPod {
-            instance,
-            uid: target_id,
-        },
+        InjectionMethod::DeletePod => Action::DeletePod { instance, uid },
+        InjectionMethod::EvictPod => Action::EvictPod { instance, uid },
         InjectionMethod::Agent(fault) => Action::InjectFault {
             instance,
             injection: FaultInjection {
                 id,
                 cluster_uid,
-                server: target_id,
+                server: uid,
                 fault: with_volume_size(fault, cluster.volume_bytes),
             },
         },
         InjectionMethod::Operator(fault) => Action::RequestOperatorFault(FaultInjection {
             id,
             cluster_uid,
-            server: target_id,
+            server: uid,
             fault,
         }),
     }
@@ -193,25 +175,17 @@ fn has_taken_effect(
     instance: &ObservedInstance,
 ) -> bool {
     let method = method.for_target(&fault.instance);
-    match (method, &instance.agent) {
-        (InjectionMethod::DeletePod | InjectionMethod::EvictPod, _) => {
-            let pod = instance.pod.as_ref();
-            pod.is_none_or(|pod| pod.uid != fault.hits || pod.is_deleted)
-        }
-        (
-            InjectionMethod::Agent(_) | InjectionMethod::Operator(_),
-            AgentFaultStatus::Reachable(faults),
-        ) => {
-            let is_active = faults.active.iter().any(|active| active == id);
-            let has_ended = faults.finished.iter().any(|over| over == id);
-            let process_exited = faults.server.as_deref() != Some(&fault.hits);
-            is_active || has_ended || (terminates_process(method) && process_exited)
-        }
-        (
-            InjectionMethod::Agent(_) | InjectionMethod::Operator(_),
-            AgentFaultStatus::Unreachable,
-        ) => false,
+    if let InjectionMethod::DeletePod | InjectionMethod::EvictPod = method {
+        let pod = instance.pod.as_ref();
+        return pod.is_none_or(|pod| pod.uid != fault.hits || pod.is_deleted);
     }
+    let AgentFaultStatus::Reachable(faults) = &instance.agent else {
+        return false;
+    };
+    let is_active = faults.active.iter().any(|active| active == id);
+    let has_ended = faults.finished.iter().any(|over| over == id);
+    let process_exited = faults.server.as_deref() != Some(&fault.hits);
+    is_active || has_ended || (terminates_process(method) && process_exited)
 }
 
 /// Whether the fault is no longer active, or the targeted Pod or process has been replaced.
@@ -222,53 +196,29 @@ pub(super) fn has_fault_ended(
     instance: &ObservedInstance,
 ) -> bool {
     let method = method.for_target(&fault.instance);
-    match (method, &instance.agent) {
-        (InjectionMethod::DeletePod | InjectionMethod::EvictPod, _) => {
-            let pod = instance.pod.as_ref();
-            pod.is_some_and(|pod| pod.uid != fault.hits)
-        }
-        (
-            InjectionMethod::Agent(_) | InjectionMethod::Operator(_),
-            AgentFaultStatus::Reachable(faults),
-        ) if terminates_process(method) => {
-            let server = faults.server.as_ref();
-            server.is_some_and(|server| *server != fault.hits)
-        }
-        (
-            InjectionMethod::Agent(_) | InjectionMethod::Operator(_),
-            AgentFaultStatus::Reachable(faults),
-        ) => !faults.active.iter().any(|active| active == id),
-        (
-            InjectionMethod::Agent(_) | InjectionMethod::Operator(_),
-            AgentFaultStatus::Unreachable,
-        ) => false,
+    if let InjectionMethod::DeletePod | InjectionMethod::EvictPod = method {
+        let pod = instance.pod.as_ref();
+        return pod.is_some_and(|pod| pod.uid != fault.hits);
     }
+    let AgentFaultStatus::Reachable(faults) = &instance.agent else {
+        return false;
+    };
+    if terminates_process(method) {
+        let server = faults.server.as_ref();
+        return server.is_some_and(|server| *server != fault.hits);
+    }
+    !faults.active.iter().any(|active| active == id)
 }
 
 /// Such a fault ends when a replacement process is running.
 const fn terminates_process(method: InjectionMethod) -> bool {
-    match method {
+    matches!(
+        method,
         InjectionMethod::Agent(AgentFault::Kill | AgentFault::Stop)
-        | InjectionMethod::Operator(
-            OperatorFault::CrashBeforeWrite | OperatorFault::CrashAfterWrite,
-        ) => true,
-        InjectionMethod::DeletePod
-        | InjectionMethod::EvictPod
-        | InjectionMethod::Agent(
-            AgentFault::Freeze { .. }
-            | AgentFault::Slow { .. }
-            | AgentFault::Fill { .. }
-            | AgentFault::Silence { .. }
-            | AgentFault::Cut { .. }
-            | AgentFault::Change { .. },
-        )
-        | InjectionMethod::Operator(
-            OperatorFault::FailApi { .. }
-            | OperatorFault::SlowApi { .. }
-            | OperatorFault::ConflictApi { .. }
-            | OperatorFault::LoseLease,
-        ) => false,
-    }
+            | InjectionMethod::Operator(
+                OperatorFault::CrashBeforeWrite | OperatorFault::CrashAfterWrite
+            )
+    )
 }
 
 /// Whether the operator failed to revert changed settings before the fault expired.

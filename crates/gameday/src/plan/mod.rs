@@ -20,10 +20,8 @@ use crate::duration::format_duration;
 use crate::observed::{Observed, WriterStatus};
 use crate::safety::{PermittedRun, check_permitted};
 
-/// The polling interval while a run is in progress.
 const POLL_INTERVAL: SignedDuration = SignedDuration::from_secs(1);
 
-/// Plans the next step of a run.
 pub fn plan(observed: &Observed) -> PlanStep {
     let PhasePlan { status, step } = plan_phase(observed);
     if status == observed.run.status {
@@ -72,7 +70,6 @@ fn plan_phase(observed: &Observed) -> PhasePlan {
     }
 }
 
-/// Plans the Injecting and Recovering phases.
 fn plan_active_drill(
     observed: &Observed,
     permit: &PermittedRun<'_>,

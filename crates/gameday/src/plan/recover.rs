@@ -150,11 +150,8 @@ fn early_fault_end_reason(drill: &Drill, record: &DrillRecord) -> Option<String>
     };
     let mut faults = record.faults.iter();
     let fault = faults.find(|fault| fault.instance == OPERATOR_TARGET)?;
-    let lasted = fault
-        .undone_at
-        .as_ref()?
-        .0
-        .duration_since(fault.planned_at.0);
+    let ended = fault.undone_at.as_ref()?.0;
+    let lasted = ended.duration_since(fault.planned_at.0);
     // Allow for both timestamps being truncated to seconds.
     let is_short = lasted + SignedDuration::from_secs(1) < lasts;
     is_short.then(|| {
@@ -198,7 +195,6 @@ pub(super) fn record_recovery_milestones(
     }
 }
 
-/// Returns one message for each unmet expectation.
 fn unmet_expectations(expected: &DrillExpectations, record: &DrillRecord) -> Vec<String> {
     let before = &record.primary_before;
     let stayed = record.primary_after.as_ref() == Some(before);
@@ -218,7 +214,6 @@ fn unmet_expectations(expected: &DrillExpectations, record: &DrillRecord) -> Vec
     primary.into_iter().chain(writes).collect()
 }
 
-/// Reports write downtime above the expected maximum.
 pub(super) fn excess_write_downtime(
     expected: &DrillExpectations,
     writes: WriteStatistics,

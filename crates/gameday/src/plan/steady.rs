@@ -129,10 +129,7 @@ fn fail_passed_drill(
 
 /// The time at which the run started waiting for a steady cluster.
 fn stabilization_start_time(status: &GameDayRunStatus) -> Option<Timestamp> {
-    let last = status
-        .drills
-        .last()
-        .and_then(|drill| drill.healthy_at.as_ref());
+    let last = status.drills.last().and_then(|it| it.healthy_at.as_ref());
     last.or(status.started_at.as_ref()).map(|at| at.0)
 }
 
@@ -144,11 +141,8 @@ fn wait_for_stable_cluster(
     if stabilization_start_time(&status)
         .is_some_and(|since| observed.now > since + STABILIZATION_TIMEOUT)
     {
-        return finish::abort_run(
-            observed,
-            status,
-            format!("Timed out waiting for a stable cluster. {reason}"),
-        );
+        let reason = format!("Timed out waiting for a stable cluster. {reason}");
+        return finish::abort_run(observed, status, reason);
     }
     status.steady_since = None;
     status.why = Some(reason);

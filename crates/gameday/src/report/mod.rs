@@ -5,13 +5,12 @@ mod markdown;
 
 use std::fmt::Write;
 
-use api::{DrillRecord, Finding, GameDayRunSpec, GameDayRunStatus, Invariant, WriteStatistics};
+use api::{DrillRecord, Finding, GameDayRunSpec, GameDayRunStatus, WriteStatistics};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use markdown::{code_span, escape};
 
-/// Renders the report of one run.
 pub fn render_markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunStatus) -> String {
     let verdict = status
         .verdict
@@ -51,24 +50,14 @@ pub fn render_markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunSta
     if !status.invariants.is_empty() {
         report.push_str("\n| Invariant | Holds | Details |\n|---|---|---|\n");
     }
-    for Invariant {
-        name,
-        holds,
-        why: message,
-        ..
-    } in &status.invariants
-    {
-        let holds = match holds {
+    for invariant in &status.invariants {
+        let holds = match invariant.holds {
             Some(true) => "yes",
             Some(false) => "**no**",
             None => "unknown",
         };
-        let _ = writeln!(
-            report,
-            "| {} | {holds} | {} |",
-            escape(name),
-            escape(message)
-        );
+        let name = escape(&invariant.name);
+        let _ = writeln!(report, "| {name} | {holds} | {} |", escape(&invariant.why));
     }
     if !status.findings.is_empty() {
         report.push_str("\nFindings:\n\n");
@@ -184,21 +173,15 @@ fn timeline(drills: &[DrillRecord]) -> Vec<(Timestamp, &str, String)> {
 }
 
 fn render_finding(finding: &Finding) -> String {
-    let Finding {
-        text,
-        drill,
-        repeat,
-    } = finding;
-    let drill = drill.as_ref().map(|drill| format!("{}: ", escape(drill)));
-    let repeat = repeat
-        .as_ref()
-        .map(|repeat| format!(" To reproduce: {}.", code_span(repeat)));
-    let text = escape(text.trim_end_matches('.'));
-    format!(
-        "- {}{text}.{}\n",
-        drill.unwrap_or_default(),
-        repeat.unwrap_or_default()
-    )
+    let mut line = "- ".to_owned();
+    if let Some(drill) = &finding.drill {
+        let _ = write!(line, "{}: ", escape(drill));
+    }
+    let _ = write!(line, "{}.", escape(finding.text.trim_end_matches('.')));
+    if let Some(repeat) = &finding.repeat {
+        let _ = write!(line, " To reproduce: {}.", code_span(repeat));
+    }
+    line + "\n"
 }
 
 fn format_timestamp(at: Option<&Time>) -> String {

@@ -11,7 +11,6 @@ use crate::schedule::Schedule;
 /// Reason of the Ready condition when a run started now would fail a safety check.
 pub const WOULD_BE_REFUSED: &str = "WouldBeRefused";
 
-/// A GameDay and its runs.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ObservedGameDay {
     pub now: Timestamp,
@@ -27,7 +26,6 @@ pub struct ObservedGameDay {
     pub refusal: Option<String>,
 }
 
-/// An existing GameDayRun.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunSummary {
     pub name: String,
@@ -37,7 +35,6 @@ pub struct RunSummary {
     pub verdict: Option<Verdict>,
 }
 
-/// Plans the next step for a GameDay.
 pub fn plan(observed: &ObservedGameDay) -> PlanStep {
     let schedule = parse_schedule(&observed.spec);
     if let Ok(Some(schedule)) = &schedule
@@ -193,11 +190,8 @@ fn ready_condition(
     reason: &str,
     message: &str,
 ) -> Condition {
-    let before = observed
-        .status
-        .conditions
-        .iter()
-        .find(|before| before.type_ == "Ready");
+    let mut conditions = observed.status.conditions.iter();
+    let before = conditions.find(|before| before.type_ == "Ready");
     let since = before.filter(|before| before.status == status);
     let now = Time(Timestamp::from_second(observed.now.as_second()).unwrap_or(observed.now));
     Condition {
@@ -212,14 +206,11 @@ fn ready_condition(
 
 /// Returns the newest run, or the stored value if all runs have been deleted.
 fn last_run(observed: &ObservedGameDay) -> Option<LastRun> {
-    let last = observed
-        .runs
-        .iter()
-        .max_by_key(|run| (run.created, &run.name))
-        .map(|run| LastRun {
-            name: run.name.clone(),
-            verdict: run.verdict,
-        });
+    let newest = observed.runs.iter().max_by_key(|it| (it.created, &it.name));
+    let last = newest.map(|run| LastRun {
+        name: run.name.clone(),
+        verdict: run.verdict,
+    });
     last.or_else(|| observed.status.last_run.clone())
 }
 

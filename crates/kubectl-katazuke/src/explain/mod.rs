@@ -90,22 +90,21 @@ pub(crate) async fn query_operator(
     target: NamespacedName<'_>,
     operator_namespace: &str,
 ) -> Result<ExplainResponse, PluginError> {
-    let output = exec_explain(backend, target, operator_namespace, &["-o", "json"]).await?;
-    if output.result.code == EXIT_USAGE {
-        let output = exec_explain(backend, target, operator_namespace, &[]).await?;
-        let ExplainOutput { leader, stdout, .. } = output.require_success()?;
-        let explanation = text_fallback::parse(&stdout);
-        return Ok(ExplainResponse {
-            leader,
-            explanation,
-        });
+    let mut output = exec_explain(backend, target, operator_namespace, &["-o", "json"]).await?;
+    let has_json = output.result.code != EXIT_USAGE;
+    if !has_json {
+        output = exec_explain(backend, target, operator_namespace, &[]).await?;
     }
     let ExplainOutput { leader, stdout, .. } = output.require_success()?;
-    let explanation = serde_json::from_str(&stdout).map_err(|error| {
-        PluginError::failed(format!(
-            "failed to parse the response of operator Pod {leader}: {error}"
-        ))
-    })?;
+    let explanation = if has_json {
+        serde_json::from_str(&stdout).map_err(|error| {
+            PluginError::failed(format!(
+                "failed to parse the response of operator Pod {leader}: {error}"
+            ))
+        })?
+    } else {
+        text_fallback::parse(&stdout)
+    };
     Ok(ExplainResponse {
         leader,
         explanation,

@@ -49,6 +49,12 @@ fn matches_name(run: &GameDayRun, name: &str) -> bool {
     run.name_any() == name || run.spec.game_day.as_deref() == Some(name)
 }
 
+fn run_not_found(namespace: &str, name: &str) -> PluginError {
+    PluginError::not_found(format!(
+        "no GameDayRun in namespace {namespace} is named {name} or belongs to GameDay {name}"
+    ))
+}
+
 fn is_active(run: &GameDayRun) -> bool {
     let phase = run.status.as_ref().map(|status| status.phase);
     phase != Some(RunPhase::Finished)

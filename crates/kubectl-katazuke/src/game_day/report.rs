@@ -3,7 +3,7 @@
 use kube::ResourceExt;
 use tokio::io::AsyncWrite;
 
-use super::{matches_name, run_to_json};
+use super::{matches_name, run_not_found, run_to_json};
 use crate::PluginError;
 use crate::backend::Backend;
 use crate::command::{Invocation, print_json, print_text};
@@ -18,22 +18,14 @@ pub(super) async fn run(
     let namespace = invocation.namespace.as_str();
     let runs = backend.list_runs(namespace).await?;
     let last = runs.iter().rfind(|run| matches_name(run, name));
-    let Some(run) = last else {
-        return Err(PluginError::not_found(format!(
-            "no GameDayRun in namespace {namespace} is named {name} or belongs to GameDay \
-             {name}"
-        )));
-    };
+    let run = last.ok_or_else(|| run_not_found(namespace, name))?;
     let name = run.name_any();
     let status = run.status.clone().unwrap_or_default();
     if invocation.is_json() {
         print_json(out, &run_to_json(run)).await?;
     } else {
-        print_text(
-            out,
-            &gameday::report::render_markdown(&name, &run.spec, &status),
-        )
-        .await?;
+        let markdown = gameday::report::render_markdown(&name, &run.spec, &status);
+        print_text(out, &markdown).await?;
     }
     Ok(ExitStatus::Success)
 }

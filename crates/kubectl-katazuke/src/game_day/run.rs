@@ -30,7 +30,7 @@ pub(super) async fn run(
     else {
         return Err(game_day_not_found(name, namespace, &game_days));
     };
-    let spec = gameday::manual_run_spec(name, &game_day.spec, (drill, seed), backend.now());
+    let spec = gameday::manual_run_spec(name, &game_day.spec, drill, seed, backend.now());
     let mut run = GameDayRun::new("", spec.map_err(PluginError::not_found)?);
     run.metadata = ObjectMeta {
         generate_name: Some(format!("{name}-")),
@@ -50,13 +50,8 @@ pub(super) async fn run(
     let run = created.name_any();
     let cluster = &created.spec.run.cluster;
     let seed = created.spec.seed;
-    let drills: Vec<&str> = created
-        .spec
-        .run
-        .drills
-        .iter()
-        .map(|drill| drill.name.as_str())
-        .collect();
+    let drills = &created.spec.run.drills;
+    let drills: Vec<&str> = drills.iter().map(|drill| drill.name.as_str()).collect();
     let steady_for = &created.spec.run.steady_for;
     let message = format!(
         "Created run {run}. It injects faults into {cluster} once its safety checks pass \

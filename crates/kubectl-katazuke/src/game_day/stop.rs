@@ -3,7 +3,7 @@
 use kube::ResourceExt;
 use tokio::io::AsyncWrite;
 
-use super::{is_active, matches_name};
+use super::{is_active, matches_name, run_not_found};
 use crate::PluginError;
 use crate::backend::Backend;
 use crate::command::{Invocation, print_text};
@@ -25,20 +25,14 @@ pub(super) async fn run(
         && active.is_empty()
         && finished.is_empty()
     {
-        return Err(PluginError::not_found(format!(
-            "no GameDayRun in namespace {namespace} is named {name} or belongs to GameDay \
-             {name}"
-        )));
+        return Err(run_not_found(namespace, name));
     }
     if active.is_empty() {
         let filter_note = name
             .map(|name| format!(" matching {name}"))
             .unwrap_or_default();
-        print_text(
-            out,
-            &format!("No active runs{filter_note} in namespace {namespace}\n"),
-        )
-        .await?;
+        let message = format!("No active runs{filter_note} in namespace {namespace}\n");
+        print_text(out, &message).await?;
     }
     for run in active {
         if !run.spec.stop {

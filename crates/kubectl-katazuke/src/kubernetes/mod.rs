@@ -6,7 +6,7 @@ mod terminal;
 
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::time::Duration;
 
@@ -35,11 +35,28 @@ use crate::backend::{
 };
 use crate::exit::ExitStatus;
 
-/// The field manager recorded in `managedFields` for changes made with the plugin.
 const FIELD_MANAGER: &str = "kubectl-katazuke";
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) struct KubernetesBackend(Client);
+
+impl KubernetesBackend {
+    fn api<K>(&self, namespace: &str) -> Api<K>
+    where
+        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
+    {
+        Api::namespaced(self.0.clone(), namespace)
+    }
+
+    async fn get<K>(&self, target: NamespacedName<'_>) -> Result<K, PluginError>
+    where
+        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
+        K: Clone + std::fmt::Debug + DeserializeOwned,
+    {
+        let read = self.api::<K>(target.namespace).get(target.name).await;
+        read.map_err(|error| api_error(&format!("get {}", K::kind(&())), target, &error))
+    }
+}
 
 /// Returns the backend and the context's default namespace.
 pub(crate) async fn connect(
@@ -66,18 +83,13 @@ pub(crate) async fn connect(
 fn api_error(operation: &str, target: NamespacedName<'_>, error: &kube::Error) -> PluginError {
     let NamespacedName { namespace, name } = target;
     let context = format!("failed to {operation} {name} in namespace {namespace}");
-    let response = if let kube::Error::Api(status) = error {
-        Some(status)
-    } else {
-        None
+    let kube::Error::Api(status) = error else {
+        return PluginError::failed(format!("{context}: {}", with_root_cause(error)));
     };
-    match response {
-        Some(status) if status.code == 404 => {
-            PluginError::not_found(format!("{context}: not found"))
-        }
-        Some(status) => PluginError::failed(format!("{context}: {}", status.message)),
-        None => PluginError::failed(format!("{context}: {}", with_root_cause(error))),
+    if status.code == 404 {
+        return PluginError::not_found(format!("{context}: not found"));
     }
+    PluginError::failed(format!("{context}: {}", status.message))
 }
 
 /// The HTTP client reports DNS, TCP and TLS failures alike as "client error (Connect)".
@@ -92,19 +104,26 @@ fn with_root_cause(error: &dyn std::error::Error) -> String {
 
 /// A 404 response to a list request means that the CRD is not installed.
 fn game_day_list_error(plural: &str, namespace: &str, error: &kube::Error) -> PluginError {
-    let list_error = api_error(
-        "list",
-        NamespacedName {
-            namespace,
-            name: plural,
-        },
-        error,
-    );
+    let list_error = api_error("list", NamespacedName::new(namespace, plural), error);
     if list_error.exit_status() == ExitStatus::NotFound {
         let reason = "the game day CRDs are not installed; see docs/game-days-install.md";
         return PluginError::not_found(reason);
     }
     list_error
+}
+
+fn post_params() -> PostParams {
+    PostParams {
+        field_manager: Some(FIELD_MANAGER.to_owned()),
+        ..PostParams::default()
+    }
+}
+
+fn patch_params() -> PatchParams {
+    PatchParams {
+        field_manager: Some(FIELD_MANAGER.to_owned()),
+        ..PatchParams::default()
+    }
 }
 
 /// Creates an object. An existing name or an invalid value is a refusal, because nothing changed.
@@ -116,15 +135,8 @@ where
     let namespace = object.namespace().unwrap_or_default();
     let name = object.name_any();
     let api: Api<K> = Api::namespaced(client.clone(), &namespace);
-    let params = PostParams {
-        field_manager: Some(FIELD_MANAGER.to_owned()),
-        ..PostParams::default()
-    };
-    let target = NamespacedName {
-        namespace: &namespace,
-        name: &name,
-    };
-    api.create(&params, object).await.map_err(|error| {
+    let target = NamespacedName::new(&namespace, &name);
+    api.create(&post_params(), object).await.map_err(|error| {
         let failure = api_error(&format!("create {}", K::kind(&())), target, &error);
         if matches!(&error, kube::Error::Api(status) if matches!(status.code, 409 | 422)) {
             PluginError::refused(failure.to_string())
@@ -136,16 +148,14 @@ where
 
 impl Backend for KubernetesBackend {
     async fn get_cluster(&self, target: NamespacedName<'_>) -> Result<MySQLCluster, PluginError> {
-        let api: Api<MySQLCluster> = Api::namespaced(self.0.clone(), target.namespace);
-        let read = api.get(target.name).await;
-        read.map_err(|error| api_error("get MySQLCluster", target, &error))
+        self.get(target).await
     }
 
     async fn list_pvcs(
         &self,
         target: NamespacedName<'_>,
     ) -> Result<Vec<PersistentVolumeClaim>, PluginError> {
-        let api: Api<PersistentVolumeClaim> = Api::namespaced(self.0.clone(), target.namespace);
+        let api: Api<PersistentVolumeClaim> = self.api(target.namespace);
         let params = ListParams::default().labels(&format!("{CLUSTER}={}", target.name));
         let listed = api
             .list(&params)
@@ -157,7 +167,7 @@ impl Backend for KubernetesBackend {
     }
 
     async fn list_events(&self, target: NamespacedName<'_>) -> Result<Vec<Event>, PluginError> {
-        let api: Api<Event> = Api::namespaced(self.0.clone(), target.namespace);
+        let api: Api<Event> = self.api(target.namespace);
         let listed = api
             .list(&ListParams::default())
             .await
@@ -167,16 +177,13 @@ impl Backend for KubernetesBackend {
 
     async fn delete_cluster(&self, resource: &MySQLCluster) -> Result<(), PluginError> {
         let namespace = resource.namespace().unwrap_or_default();
-        let api: Api<MySQLCluster> = Api::namespaced(self.0.clone(), &namespace);
+        let api: Api<MySQLCluster> = self.api(&namespace);
         let params = DeleteParams::default().preconditions(Preconditions {
             uid: resource.uid(),
             resource_version: None,
         });
         let name = resource.name_any();
-        let target = NamespacedName {
-            namespace: &namespace,
-            name: &name,
-        };
+        let target = NamespacedName::new(&namespace, &name);
         let deleted = api.delete(&name, &params).await;
         deleted
             .map(drop)
@@ -188,23 +195,15 @@ impl Backend for KubernetesBackend {
         target: NamespacedName<'_>,
         patch: &Value,
     ) -> Result<(), PluginError> {
-        let api: Api<MySQLCluster> = Api::namespaced(self.0.clone(), target.namespace);
-        let params = PatchParams {
-            field_manager: Some(FIELD_MANAGER.to_owned()),
-            ..PatchParams::default()
-        };
-        match api.patch(target.name, &params, &Patch::Merge(patch)).await {
-            Ok(_) => Ok(()),
-            Err(error) => Err(api_error("patch MySQLCluster", target, &error)),
-        }
+        let api: Api<MySQLCluster> = self.api(target.namespace);
+        api.patch(target.name, &patch_params(), &Patch::Merge(patch))
+            .await
+            .map_err(|error| api_error("patch MySQLCluster", target, &error))?;
+        Ok(())
     }
 
     async fn lease_holder(&self, lease: NamespacedName<'_>) -> Result<String, PluginError> {
-        let api: Api<Lease> = Api::namespaced(self.0.clone(), lease.namespace);
-        let found = api
-            .get(lease.name)
-            .await
-            .map_err(|error| api_error("get Lease", lease, &error))?;
+        let found: Lease = self.get(lease).await?;
         let holder = found.spec.and_then(|spec| spec.holder_identity);
         holder.filter(|holder| !holder.is_empty()).ok_or_else(|| {
             let NamespacedName { namespace, name } = lease;
@@ -225,7 +224,7 @@ impl Backend for KubernetesBackend {
     }
 
     fn has_terminal(&self) -> bool {
-        terminal::is_interactive()
+        std::io::stdin().is_terminal() && std::io::stdout().is_terminal()
     }
 
     fn warn(&self, message: &str) {
@@ -244,11 +243,7 @@ impl Backend for KubernetesBackend {
         &self,
         target: NamespacedName<'_>,
     ) -> Result<BTreeMap<String, String>, PluginError> {
-        let api: Api<Secret> = Api::namespaced(self.0.clone(), target.namespace);
-        let read = api
-            .get(target.name)
-            .await
-            .map_err(|error| api_error("get Secret", target, &error))?;
+        let read: Secret = self.get(target).await?;
         let data = read.data.unwrap_or_default().into_iter();
         data.map(|(key, bytes)| match String::from_utf8(bytes.0) {
             Ok(text) => Ok((key, text)),
@@ -273,10 +268,7 @@ impl Backend for KubernetesBackend {
             ALL_NAMESPACES => Api::all_with(self.0.clone(), &resource),
             _ => Api::namespaced_with(self.0.clone(), namespace, &resource),
         };
-        let target = NamespacedName {
-            namespace,
-            name: plural,
-        };
+        let target = NamespacedName::new(namespace, plural);
         let listed = api
             .list(&ListParams::default().labels(selector))
             .await
@@ -299,17 +291,12 @@ impl Backend for KubernetesBackend {
         container: ContainerRef<'_>,
         options: LogOptions,
     ) -> Result<String, PluginError> {
-        let LogOptions {
-            previous,
-            since_seconds,
-            max_lines,
-        } = options;
-        let api: Api<Pod> = Api::namespaced(self.0.clone(), container.namespace);
+        let api: Api<Pod> = self.api(container.namespace);
         let params = LogParams {
             container: Some(container.name.to_owned()),
-            previous,
-            since_seconds,
-            tail_lines: Some(max_lines),
+            previous: options.previous,
+            since_seconds: options.since_seconds,
+            tail_lines: Some(options.max_lines),
             timestamps: true,
             ..LogParams::default()
         };
@@ -343,7 +330,7 @@ impl Backend for KubernetesBackend {
     }
 
     async fn list_game_days(&self, namespace: &str) -> Result<Vec<GameDay>, PluginError> {
-        let api: Api<GameDay> = Api::namespaced(self.0.clone(), namespace);
+        let api: Api<GameDay> = self.api(namespace);
         let listed = api
             .list(&ListParams::default())
             .await
@@ -352,7 +339,7 @@ impl Backend for KubernetesBackend {
     }
 
     async fn list_runs(&self, namespace: &str) -> Result<Vec<GameDayRun>, PluginError> {
-        let api: Api<GameDayRun> = Api::namespaced(self.0.clone(), namespace);
+        let api: Api<GameDayRun> = self.api(namespace);
         let listed = api
             .list(&ListParams::default())
             .await
@@ -364,33 +351,20 @@ impl Backend for KubernetesBackend {
 
     async fn create_run(&self, run: &GameDayRun) -> Result<GameDayRun, PluginError> {
         let namespace = run.namespace().unwrap_or_default();
-        let api: Api<GameDayRun> = Api::namespaced(self.0.clone(), &namespace);
-        let params = PostParams {
-            field_manager: Some(FIELD_MANAGER.to_owned()),
-            ..PostParams::default()
-        };
-        let target = NamespacedName {
-            namespace: &namespace,
-            name: run.metadata.generate_name.as_deref().unwrap_or_default(),
-        };
-        let created = api.create(&params, run).await;
+        let api: Api<GameDayRun> = self.api(&namespace);
+        let prefix = run.metadata.generate_name.as_deref().unwrap_or_default();
+        let target = NamespacedName::new(&namespace, prefix);
+        let created = api.create(&post_params(), run).await;
         created.map_err(|error| api_error("create GameDayRun", target, &error))
     }
 
     async fn stop_run(&self, run: &GameDayRun) -> Result<(), PluginError> {
         let namespace = run.namespace().unwrap_or_default();
         let name = run.name_any();
-        let api: Api<GameDayRun> = Api::namespaced(self.0.clone(), &namespace);
-        let params = PatchParams {
-            field_manager: Some(FIELD_MANAGER.to_owned()),
-            ..PatchParams::default()
-        };
+        let api: Api<GameDayRun> = self.api(&namespace);
         let patch = Patch::Merge(json!({"metadata": {"uid": run.uid()}, "spec": {"stop": true}}));
-        let target = NamespacedName {
-            namespace: &namespace,
-            name: &name,
-        };
-        let stopped = api.patch(&name, &params, &patch).await;
+        let target = NamespacedName::new(&namespace, &name);
+        let stopped = api.patch(&name, &patch_params(), &patch).await;
         stopped
             .map(drop)
             .map_err(|error| api_error("stop GameDayRun", target, &error))
@@ -405,17 +379,12 @@ impl Backend for KubernetesBackend {
     }
 
     async fn get_backup(&self, target: NamespacedName<'_>) -> Result<MySQLBackup, PluginError> {
-        let api: Api<MySQLBackup> = Api::namespaced(self.0.clone(), target.namespace);
-        let read = api.get(target.name).await;
-        read.map_err(|error| api_error("get MySQLBackup", target, &error))
+        self.get(target).await
     }
 
     async fn list_backups(&self, namespace: &str) -> Result<Vec<MySQLBackup>, PluginError> {
-        let api: Api<MySQLBackup> = Api::namespaced(self.0.clone(), namespace);
-        let target = NamespacedName {
-            namespace,
-            name: "MySQLBackups",
-        };
+        let api: Api<MySQLBackup> = self.api(namespace);
+        let target = NamespacedName::new(namespace, "MySQLBackups");
         let listed = api
             .list(&ListParams::default())
             .await

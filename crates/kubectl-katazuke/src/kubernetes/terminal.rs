@@ -1,8 +1,6 @@
 //! Interactive exec in a container. Forwards keystrokes and window size changes, and restores the
 //! terminal settings however the process exits.
 
-use std::io::IsTerminal;
-
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{AttachParams, TerminalSize};
 use kube::{Api, Client};
@@ -14,10 +12,6 @@ use super::api_error;
 use super::exec::exit_code;
 use crate::PluginError;
 use crate::backend::{ContainerRef, ExecResult};
-
-pub(super) fn is_interactive() -> bool {
-    std::io::stdin().is_terminal() && std::io::stdout().is_terminal()
-}
 
 /// Keeps the terminal in raw mode until dropped.
 struct RawModeGuard(Termios);

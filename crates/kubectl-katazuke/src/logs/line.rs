@@ -21,16 +21,13 @@ const HIDDEN_FIELDS: [&str; 11] = [
     "version",
 ];
 
-/// A parsed log line.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(crate) struct LogLine {
     /// The logger's timestamp, falling back to the node's.
     pub(crate) at: Option<Timestamp>,
-    /// The Pod name.
     pub(crate) pod: String,
     /// The log level, or empty if the line has none.
     pub(crate) level: String,
-    /// The human-readable rendering.
     pub(crate) text: String,
     /// The original fields, if the line is JSON.
     pub(crate) fields: Option<Map<String, Value>>,
@@ -39,13 +36,10 @@ pub(crate) struct LogLine {
 impl LogLine {
     /// Parses a line such as `2026-11-30T21:04:07.900000000Z {"timestamp":…}`.
     pub(crate) fn parse(pod: &str, text: &str) -> Self {
-        let (node, rest) = match text.split_once(' ') {
-            Some((time, rest)) => match time.parse::<Timestamp>() {
-                Ok(time) => (Some(time), rest),
-                Err(_) => (None, text),
-            },
-            None => (None, text),
-        };
+        let (node, rest) = text
+            .split_once(' ')
+            .and_then(|(time, rest)| Some((Some(time.parse().ok()?), rest)))
+            .unwrap_or((None, text));
         let Ok(fields) = serde_json::from_str::<Map<String, Value>>(rest) else {
             return Self {
                 at: node,

@@ -26,7 +26,6 @@ pub(crate) const MAX_LOG_LINES: i64 = 10_000;
 /// The container that runs the agent and mysqld.
 pub(crate) const MYSQLD_CONTAINER: &str = "mysqld";
 
-/// A container whose log is read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct LogSource {
     pub(crate) namespace: String,
@@ -107,12 +106,8 @@ async fn select_sources(
     let instances = match &args.instance {
         Some(instance) => Ok(vec![instance.clone()]),
         None if select_all => {
-            list_pod_names(
-                backend,
-                &invocation.namespace,
-                &pod_selector_string(&args.cluster),
-            )
-            .await
+            let selector = pod_selector_string(&args.cluster);
+            list_pod_names(backend, &invocation.namespace, &selector).await
         }
         None => Ok(Vec::new()),
     };
@@ -127,7 +122,6 @@ async fn select_sources(
     sources
 }
 
-/// Returns the sorted names of the matching Pods.
 async fn list_pod_names(
     backend: &impl Backend,
     namespace: &str,
@@ -141,7 +135,6 @@ async fn list_pod_names(
     Ok(names)
 }
 
-/// Returns `metadata.name`.
 pub(crate) fn object_name(object: &Value) -> String {
     let name = object.pointer("/metadata/name").and_then(Value::as_str);
     name.unwrap_or_default().to_owned()

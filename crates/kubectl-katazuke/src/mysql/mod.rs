@@ -31,22 +31,14 @@ pub(crate) async fn run(
     out: &mut (dyn AsyncWrite + Unpin),
     args: &MysqlArgs,
 ) -> Result<ExitStatus, PluginError> {
-    let MysqlArgs {
-        cluster,
-        execute,
-        arguments,
-        ..
-    } = args;
-    if let Some(name) = arguments
-        .iter()
-        .find_map(|argument| password_option(argument))
-    {
+    let cluster = &args.cluster;
+    if let Some(name) = args.arguments.iter().find_map(|it| password_option(it)) {
         return Err(PluginError::refused(format!(
             "{name} is not allowed because client arguments appear in the API server's audit \
              log; the password is supplied automatically in the Pod"
         )));
     }
-    let interactive = execute.is_none() && backend.has_terminal();
+    let interactive = args.execute.is_none() && backend.has_terminal();
     if interactive && invocation.is_json() {
         return Err(PluginError::refused(
             "--output json requires --execute or statements on standard input",
@@ -67,7 +59,7 @@ pub(crate) async fn run(
     command.extend(args.admin.then_some("--admin"));
     command.push("--");
     command.extend(format_flag);
-    command.extend(arguments.iter().map(String::as_str));
+    command.extend(args.arguments.iter().map(String::as_str));
     let container = mysqld_container(invocation, &instance);
     if interactive {
         eprintln!(
@@ -77,7 +69,7 @@ pub(crate) async fn run(
         let ended = backend.exec_on_terminal(container, &command).await?;
         return client_exit_status(&instance, ended);
     }
-    let input = match execute {
+    let input = match &args.execute {
         Some(statement) => ExecInput::Bytes(statement.as_bytes()),
         None => ExecInput::Inherit,
     };
@@ -107,18 +99,13 @@ fn password_option(argument: &str) -> Option<&'static str> {
 
 /// Selects the primary, unless `--instance` or `--replica` is given.
 fn select_instance(resource: &MySQLCluster, args: &MysqlArgs) -> Result<String, PluginError> {
-    let MysqlArgs {
-        cluster,
-        replica,
-        instance,
-        ..
-    } = args;
-    if let Some(instance) = instance {
+    let cluster = &args.cluster;
+    if let Some(instance) = &args.instance {
         find_instance(resource, instance)?;
         return Ok(instance.clone());
     }
     let status = resource.status.clone().unwrap_or_default();
-    if *replica {
+    if args.replica {
         let mut instances = status.instances.into_iter();
         let found = instances.find(|instance| instance.role == Some(Role::Replica));
         return found.map(|instance| instance.name).ok_or_else(|| {

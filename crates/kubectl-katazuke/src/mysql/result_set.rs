@@ -4,7 +4,6 @@
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-/// The result of one statement.
 #[derive(Debug, Serialize, PartialEq)]
 pub(super) struct ResultSet {
     statement: String,

@@ -19,7 +19,6 @@ use crate::timeline;
 /// The limit per container log.
 const MAX_LOG_LINES: i64 = 5_000;
 
-/// Collects the bundle for one cluster and its operator.
 pub(super) async fn collect_bundle(
     invocation: &Invocation<'_>,
     backend: &impl Backend,
@@ -29,11 +28,16 @@ pub(super) async fn collect_bundle(
     let mut bundle = SupportBundle::default();
     let target = invocation.object_ref(cluster);
     let operator_namespace = &resolve(backend, target.namespace, operator_namespace).await;
-    collect_versions(backend, &mut bundle).await;
+    let server = bundle.ok_or_record_missing("versions.json", backend.server_version().await);
+    let versions = json!({"kubectlKatazuke": env!("CARGO_PKG_VERSION"), "kubernetes": server});
+    bundle.add_json("versions.json", &versions);
     let pods = collect_cluster_objects(backend, &mut bundle, target).await;
     let operators = collect_operator_objects(backend, &mut bundle, operator_namespace).await;
     collect_events(backend, &mut bundle, target).await;
-    collect_explanation(backend, &mut bundle, target, operator_namespace).await;
+    let explanation = explain::query_text(backend, target, operator_namespace).await;
+    if let Some(text) = bundle.ok_or_record_missing("explain.txt", explanation) {
+        bundle.add_text("explain.txt", redact::redact_text(&text));
+    }
     bundle.add_json("secrets.json", &mounted_secrets(&pods));
     for pod in &pods {
         let instance = object_name(pod);
@@ -46,35 +50,21 @@ pub(super) async fn collect_bundle(
     bundle
 }
 
-async fn collect_versions(backend: &impl Backend, bundle: &mut SupportBundle) {
-    let server = bundle.ok_or_record_missing("versions.json", backend.server_version().await);
-    let versions = json!({"kubectlKatazuke": env!("CARGO_PKG_VERSION"), "kubernetes": server});
-    bundle.add_json("versions.json", &versions);
-}
-
 /// Collects the MySQLCluster and its dependent objects. Returns the instance Pods.
 async fn collect_cluster_objects(
     backend: &impl Backend,
     bundle: &mut SupportBundle,
     target: NamespacedName<'_>,
 ) -> Vec<Value> {
-    let cluster_selector = format!("{}={}", manifests::labels::CLUSTER, target.name);
+    let owned = format!("{}={}", manifests::labels::CLUSTER, target.name);
     let instances = manifests::labels::pod_selector_string(target.name);
     let queries = [
         ("cluster.json", ResourceKind::Cluster, ""),
         ("pods.json", ResourceKind::Pod, instances.as_str()),
-        ("claims.json", ResourceKind::Pvc, &cluster_selector),
-        ("services.json", ResourceKind::Service, &cluster_selector),
-        (
-            "configmaps.json",
-            ResourceKind::ConfigMap,
-            &cluster_selector,
-        ),
-        (
-            "budgets.json",
-            ResourceKind::PodDisruptionBudget,
-            &cluster_selector,
-        ),
+        ("claims.json", ResourceKind::Pvc, &owned),
+        ("services.json", ResourceKind::Service, &owned),
+        ("configmaps.json", ResourceKind::ConfigMap, &owned),
+        ("budgets.json", ResourceKind::PodDisruptionBudget, &owned),
     ];
     let mut pods = Vec::new();
     for (file, kind, selector) in queries {
@@ -122,15 +112,13 @@ async fn collect_operator_objects(
     pods
 }
 
-/// Collects events, both raw and as a timeline.
 async fn collect_events(
     backend: &impl Backend,
     bundle: &mut SupportBundle,
     target: NamespacedName<'_>,
 ) {
-    let Some(events) =
-        bundle.ok_or_record_missing("events.json", backend.list_events(target).await)
-    else {
+    let listed = backend.list_events(target).await;
+    let Some(events) = bundle.ok_or_record_missing("events.json", listed) else {
         return;
     };
     let about = |event: &&Event| timeline::is_cluster_event(event, target.name);
@@ -138,18 +126,6 @@ async fn collect_events(
     bundle.add_json("events.json", &json!(cluster_events));
     let rendered = timeline::format_timeline(&events, target.name);
     bundle.add_text("timeline.txt", redact::redact_text(&rendered));
-}
-
-async fn collect_explanation(
-    backend: &impl Backend,
-    bundle: &mut SupportBundle,
-    target: NamespacedName<'_>,
-    operator_namespace: &str,
-) {
-    let response = explain::query_text(backend, target, operator_namespace).await;
-    if let Some(text) = bundle.ok_or_record_missing("explain.txt", response) {
-        bundle.add_text("explain.txt", redact::redact_text(&text));
-    }
 }
 
 /// Lists the Secrets that the Pods mount, with their keys if the volume specifies them.
@@ -183,20 +159,16 @@ async fn collect_logs(
     include: impl Fn(&LogLine) -> bool,
 ) {
     let was_restarted = restart_count(pod, container.name) > 0;
-    let runs = [(false, ".log"), (true, ".previous.log")];
-    for (previous, suffix) in runs
-        .into_iter()
-        .filter(|(previous, _)| !previous || was_restarted)
-    {
+    let previous_run = was_restarted.then_some((true, ".previous.log"));
+    for (previous, suffix) in std::iter::once((false, ".log")).chain(previous_run) {
         let file = format!("logs/{}{suffix}", container.pod);
         let options = LogOptions {
             previous,
             since_seconds: None,
             max_lines: MAX_LOG_LINES,
         };
-        if let Some(text) =
-            bundle.ok_or_record_missing(&file, backend.get_log(container, options).await)
-        {
+        let log = backend.get_log(container, options).await;
+        if let Some(text) = bundle.ok_or_record_missing(&file, log) {
             let lines = text
                 .lines()
                 .filter(|line| include(&LogLine::parse("", line)));
@@ -207,15 +179,12 @@ async fn collect_logs(
 }
 
 fn restart_count(pod: &Value, container: &str) -> i64 {
-    let mut statuses = pod
-        .pointer("/status/containerStatuses")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten();
-    let container_status =
-        statuses.find(|status| status.get("name").and_then(Value::as_str) == Some(container));
-    let count = container_status.and_then(|status| status.get("restartCount")?.as_i64());
-    count.unwrap_or_default()
+    let statuses = pod["status"]["containerStatuses"].as_array();
+    let mut statuses = statuses.into_iter().flatten();
+    let status = statuses.find(|status| status["name"] == container);
+    status
+        .and_then(|it| it["restartCount"].as_i64())
+        .unwrap_or_default()
 }
 
 async fn collect_metrics(
@@ -270,13 +239,9 @@ impl SupportBundle {
         file: &str,
         response: Result<T, PluginError>,
     ) -> Option<T> {
-        match response {
-            Ok(value) => Some(value),
-            Err(error) => {
-                self.missing.push((file.to_owned(), error.to_string()));
-                None
-            }
-        }
+        response
+            .inspect_err(|error| self.missing.push((file.to_owned(), error.to_string())))
+            .ok()
     }
 
     fn add_json(&mut self, file: &str, value: &Value) {

@@ -22,7 +22,6 @@ No Secrets were read. Environment values, third-party annotations and container 
 anything resembling a password, key or token were redacted. MySQL messages may contain data:\n\
 review the bundle before sharing it.\n";
 
-/// The collected files and collection errors.
 #[derive(Debug, Default)]
 pub(crate) struct SupportBundle {
     /// File names and contents.

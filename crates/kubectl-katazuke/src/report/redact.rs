@@ -4,7 +4,6 @@
 
 use serde_json::{Map, Value};
 
-/// The placeholder for a redacted value.
 pub(crate) const REDACTED: &str = "(redacted)";
 
 /// Substrings that mark an object key, or a word before `=` or `:`, as sensitive.
@@ -30,7 +29,6 @@ const SENSITIVE_PHRASES: [&str; 5] = [
 /// Containers whose arguments Katazuke generates.
 const KATAZUKE_CONTAINERS: [&str; 3] = ["mysqld", "agent", "operator"];
 
-/// Redacts a Kubernetes object recursively.
 pub(crate) fn redact_object(value: Value) -> Value {
     match value {
         Value::Object(fields) => Value::Object(redact_fields(fields)),
@@ -115,14 +113,13 @@ fn is_sensitive_key(key: &str) -> bool {
 /// Redacts a log. JSON lines are redacted per field, so they remain valid JSON.
 pub(crate) fn redact_log(text: &str) -> String {
     let lines = text.lines().map(|line| {
-        let (time, rest) = match line.split_once(' ') {
-            Some((time, rest)) if rest.starts_with('{') => (time, rest),
-            Some(_) | None => return self::redact_text(line) + "\n",
-        };
-        match serde_json::from_str::<Value>(rest) {
-            Ok(fields) => format!("{time} {}\n", redact_object(fields)),
-            Err(_) => self::redact_text(line) + "\n",
+        if let Some((time, rest)) = line.split_once(' ')
+            && rest.starts_with('{')
+            && let Ok(fields) = serde_json::from_str(rest)
+        {
+            return format!("{time} {}\n", redact_object(fields));
         }
+        redact_text(line) + "\n"
     });
     lines.collect()
 }

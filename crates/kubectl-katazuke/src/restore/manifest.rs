@@ -64,8 +64,8 @@ pub(super) fn build(
 }
 
 /// The source's Service holds the port.
-fn without_node_port(service: api::ServiceTemplate) -> api::ServiceTemplate {
-    api::ServiceTemplate {
+fn without_node_port(service: ServiceTemplate) -> ServiceTemplate {
+    ServiceTemplate {
         node_port: None,
         ..service
     }

@@ -110,10 +110,7 @@ async fn check_name_is_free(
         )));
     }
     for (other, service) in conflicting_clusters(name) {
-        let other_ref = NamespacedName {
-            name: &other,
-            ..target
-        };
+        let other_ref = NamespacedName::new(target.namespace, &other);
         if find_cluster(backend, other_ref).await?.is_some() {
             return Err(PluginError::refused(format!(
                 "{name} needs the Service {service}, which belongs to MySQLCluster {other}; \

@@ -14,7 +14,6 @@ use crate::exit::ExitStatus;
 use crate::instance::find_instance;
 use crate::text::{format_size, format_table, or_dash};
 
-/// One archive in the output.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct RollbackArchiveRow {
     instance: String,
@@ -50,11 +49,8 @@ pub(super) async fn run(
         return Ok(ExitStatus::Success);
     }
     let retention = &resource.spec.rebuild.keep_archive_for;
-    print_text(
-        out,
-        &format_archives(invocation.object_ref(cluster), &rows, &unlisted, retention),
-    )
-    .await?;
+    let text = format_archives(invocation.object_ref(cluster), &rows, &unlisted, retention);
+    print_text(out, &text).await?;
     Ok(ExitStatus::Success)
 }
 

@@ -44,7 +44,6 @@ pub(crate) async fn run(
     }
 }
 
-/// Identifies an archive on an instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct RollbackArchiveRef {
     instance: String,
@@ -72,19 +71,12 @@ fn select_archive(
             return Ok(RollbackArchiveRef { instance, id });
         }
     }
+    let is_selected = |owner: &str| instance.as_deref().is_none_or(|it| it == owner);
     let listed: Vec<(&str, &RollbackArchiveStatus)> = archives_in_status(status)
-        .filter(|(owner, _)| {
-            instance
-                .as_deref()
-                .is_none_or(|instance| instance == *owner)
-        })
+        .filter(|(owner, _)| is_selected(owner))
         .collect();
     let total: u32 = archive_counts(status)
-        .filter(|(owner, _)| {
-            instance
-                .as_deref()
-                .is_none_or(|instance| instance == *owner)
-        })
+        .filter(|(owner, _)| is_selected(owner))
         .map(|(_, count)| count)
         .sum();
     match (listed.as_slice(), total) {
@@ -106,23 +98,16 @@ fn select_archive(
     }
 }
 
-/// Returns the archives listed in the status, each with its instance name.
 fn archives_in_status(
     status: Option<&MySQLClusterStatus>,
 ) -> impl Iterator<Item = (&str, &RollbackArchiveStatus)> {
     let instances = status.into_iter().flat_map(|status| &status.instances);
     instances.flat_map(|instance| {
-        let archives = instance.archives.iter();
-        archives.flat_map(|archives| {
-            archives
-                .newest
-                .iter()
-                .map(|archive| (instance.name.as_str(), archive))
-        })
+        let newest = instance.archives.iter().flat_map(|it| &it.newest);
+        newest.map(|archive| (instance.name.as_str(), archive))
     })
 }
 
-/// Returns the total number of archives per instance.
 fn archive_counts(status: Option<&MySQLClusterStatus>) -> impl Iterator<Item = (&str, u32)> {
     let instances = status.into_iter().flat_map(|status| &status.instances);
     instances.filter_map(|instance| {
@@ -131,14 +116,12 @@ fn archive_counts(status: Option<&MySQLClusterStatus>) -> impl Iterator<Item = (
     })
 }
 
-/// Builds a `katazuke agent archive` command line.
 fn archive_command<'a>(args: &[&'a str]) -> Vec<&'a str> {
     let mut command = vec![layout::AGENT_BIN, "agent", "archive"];
     command.extend(args);
     command
 }
 
-/// Lists all archives on an instance's volume.
 async fn list_archives_on_volume(
     invocation: &Invocation<'_>,
     backend: &impl Backend,

@@ -33,13 +33,9 @@ pub(super) async fn run(
         ArchiveFormat::Raw(None) => archive_command(&["raw", &selected.id]),
         ArchiveFormat::Raw(Some(file)) => archive_command(&["raw", &selected.id, file]),
     };
+    let container = mysqld_container(invocation, &selected.instance);
     let exec_result = backend
-        .exec(
-            mysqld_container(invocation, &selected.instance),
-            &command,
-            ExecInput::Closed,
-            out,
-        )
+        .exec(container, &command, ExecInput::Closed, out)
         .await?;
     match check_exit_code(&selected.instance, &exec_result) {
         Ok(()) => Ok(ExitStatus::Success),

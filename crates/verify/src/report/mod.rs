@@ -12,7 +12,6 @@ use super::gap::longest_write_downtime_ms;
 use super::history::{WriteAttempt, WriteHistory, WriteOutcome};
 use super::read::TableSnapshot;
 
-/// The result of the final read from one server.
 #[derive(Debug, Clone)]
 pub struct ServerReadResult {
     /// The address as the user specified it.
@@ -37,7 +36,6 @@ pub enum CatchUpState {
     Behind(String),
 }
 
-/// The overall result of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub enum VerifyOutcome {
     /// Every acknowledged write is on every server checked.
@@ -60,7 +58,6 @@ pub struct VerifyReport {
     pub ok: usize,
     /// The number of writes that definitely did not commit.
     pub failed: usize,
-    /// The number of writes with an unknown outcome.
     pub unknown: usize,
     /// The number of writes with an unknown outcome that are present on the endpoint.
     pub recovered: usize,
@@ -78,7 +75,6 @@ pub struct VerifyReport {
     pub never_attempted_writes: Vec<u64>,
     /// The number of log positions taken by several writes.
     pub forked: usize,
-    /// The forked positions.
     pub forks: Vec<LogFork>,
     /// Caveats and cleanup errors.
     pub notes: Vec<String>,
@@ -92,7 +88,6 @@ pub struct AcknowledgingServer {
     pub since: String,
 }
 
-/// The findings for one server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct InstanceReport {
@@ -122,7 +117,6 @@ pub struct LostWrite {
     /// The acknowledging server, or `None` if the write was not acknowledged but an acknowledged
     /// append read it.
     pub server: Option<String>,
-    /// The transaction's GTID, if known.
     pub gtid: Option<Gtid>,
     /// The addresses of the servers that lack the write.
     pub missing_on: Vec<String>,
@@ -132,32 +126,23 @@ pub struct LostWrite {
 
 /// Compares the history with each server's contents. The endpoint must come first. Unexpected rows
 /// are ignored if the history has no end marker.
-pub fn build_verify_report(
-    history: &WriteHistory,
-    read_results: &[ServerReadResult],
-) -> VerifyReport {
-    let verdicts: Vec<Option<DurabilityCheck>> = read_results
+pub fn build_verify_report(history: &WriteHistory, reads: &[ServerReadResult]) -> VerifyReport {
+    let verdicts: Vec<Option<DurabilityCheck>> = reads
         .iter()
-        .map(|read_result| {
-            Some(DurabilityCheck::compare(
-                history,
-                &read_result.snapshot.as_ref().ok()?.ids,
-            ))
+        .map(|read| {
+            let snapshot = read.snapshot.as_ref().ok()?;
+            Some(DurabilityCheck::compare(history, &snapshot.ids))
         })
         .collect();
-    let lost_writes = find_lost_writes(history, read_results, &verdicts);
-    let mut unexpected: BTreeSet<u64> =
-        verdicts.iter().flatten().fold(BTreeSet::new(), |all, it| {
-            all.union(&it.unexpected).copied().collect()
-        });
-    let snapshots = read_results
-        .iter()
-        .filter_map(|read_result| read_result.snapshot.as_ref().ok());
+    let lost_writes = find_lost_writes(history, reads, &verdicts);
+    let rows = verdicts.iter().flatten().flat_map(|it| &it.unexpected);
+    let mut unexpected: BTreeSet<u64> = rows.copied().collect();
+    let snapshots = reads.iter().filter_map(|read| read.snapshot.as_ref().ok());
     let forks = find_forks(history, snapshots.flat_map(|snapshot| &snapshot.entries));
-    let instances: Vec<InstanceReport> = read_results
+    let instances: Vec<InstanceReport> = reads
         .iter()
         .zip(&verdicts)
-        .map(|(read_result, verdict)| instance_report(read_result, verdict.as_ref()))
+        .map(|(read, verdict)| instance_report(read, verdict.as_ref()))
         .collect();
     // The write counts do not depend on any server's contents.
     let totals = DurabilityCheck::compare(history, &BTreeSet::new());
@@ -199,58 +184,43 @@ pub fn build_verify_report(
     }
 }
 
-fn instance_report(
-    read_result: &ServerReadResult,
-    verdict: Option<&DurabilityCheck>,
-) -> InstanceReport {
+fn instance_report(read: &ServerReadResult, verdict: Option<&DurabilityCheck>) -> InstanceReport {
     let missing_writes = verdict.map_or(0, |verdict| verdict.lost.len());
-    let not_compared = match (&read_result.snapshot, &read_result.catch_up_state) {
+    let not_compared = match (&read.snapshot, &read.catch_up_state) {
         (Err(reason), _) => Some(reason.clone()),
         // Lag matters only if writes are missing.
         (Ok(_), CatchUpState::Behind(reason)) if missing_writes > 0 => Some(reason.clone()),
         (Ok(_), CatchUpState::Endpoint | CatchUpState::CaughtUp | CatchUpState::Behind(_)) => {
-            read_result.extra_writes.as_ref().err().cloned()
+            read.extra_writes.as_ref().err().cloned()
         }
     };
     InstanceReport {
-        address: read_result.address.clone(),
-        server: read_result
-            .snapshot
-            .as_ref()
-            .ok()
-            .map(|it| it.server.clone()),
+        address: read.address.clone(),
+        server: read.snapshot.as_ref().ok().map(|it| it.server.clone()),
         missing_writes,
-        extra_writes: read_result.extra_writes.as_ref().map_or(0, BTreeSet::len),
+        extra_writes: read.extra_writes.as_ref().map_or(0, BTreeSet::len),
         not_compared,
     }
 }
 
 fn find_lost_writes(
     history: &WriteHistory,
-    read_results: &[ServerReadResult],
+    reads: &[ServerReadResult],
     verdicts: &[Option<DurabilityCheck>],
 ) -> Vec<LostWrite> {
     let mut missing: BTreeMap<u64, Vec<String>> = BTreeMap::new();
-    for (read_result, verdict) in read_results.iter().zip(verdicts) {
-        let lost = match (&read_result.catch_up_state, verdict) {
+    for (read, verdict) in reads.iter().zip(verdicts) {
+        let lost = match (&read.catch_up_state, verdict) {
             (CatchUpState::Endpoint | CatchUpState::CaughtUp, Some(verdict)) => &verdict.lost,
             (CatchUpState::Behind(_), _) | (_, None) => continue,
         };
         for id in lost {
-            missing
-                .entry(*id)
-                .or_default()
-                .push(read_result.address.clone());
+            missing.entry(*id).or_default().push(read.address.clone());
         }
     }
     let lost = history.attempts.iter().filter_map(|attempt| {
         let missing_on = missing.remove(&attempt.id)?;
-        Some(describe_lost_write(
-            history,
-            attempt,
-            missing_on,
-            read_results,
-        ))
+        Some(describe_lost_write(history, attempt, missing_on, reads))
     });
     lost.collect()
 }
@@ -259,17 +229,17 @@ fn describe_lost_write(
     history: &WriteHistory,
     attempt: &WriteAttempt,
     missing_on: Vec<String>,
-    read_results: &[ServerReadResult],
+    reads: &[ServerReadResult],
 ) -> LostWrite {
-    let has_write = |read_result: &&ServerReadResult| {
-        let snapshot = read_result.snapshot.as_ref();
+    let has_write = |read: &&ServerReadResult| {
+        let snapshot = read.snapshot.as_ref();
         snapshot.is_ok_and(|snapshot| snapshot.ids.contains(&attempt.id))
     };
     let (server, gtid) = match &attempt.answer {
         WriteOutcome::Acknowledged { server, gtid } => (Some(server.clone()), gtid.clone()),
         WriteOutcome::Unknown { .. } | WriteOutcome::Failed { .. } => (None, None),
     };
-    let holders = read_results.iter().filter(has_write);
+    let holders = reads.iter().filter(has_write);
     LostWrite {
         id: attempt.id,
         place: attempt.link.map(|link| (link.log, link.position)),
@@ -277,9 +247,7 @@ fn describe_lost_write(
         server,
         gtid,
         missing_on,
-        still_on: holders
-            .map(|read_result| read_result.address.clone())
-            .collect(),
+        still_on: holders.map(|read| read.address.clone()).collect(),
     }
 }
 

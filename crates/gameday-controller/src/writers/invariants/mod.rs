@@ -54,10 +54,8 @@ fn incomplete_verification_reason(report: &VerifyReport) -> Option<String> {
 
 fn check_no_lost_writes(report: &VerifyReport) -> Invariant {
     let ok = report.ok;
-    let (holds, message) = match (
-        report.lost_writes.first(),
-        incomplete_verification_reason(report),
-    ) {
+    let first = report.lost_writes.first();
+    let (holds, message) = match (first, incomplete_verification_reason(report)) {
         (Some(first), _) => {
             let lost = report.lost;
             let message = format!("{lost} of {ok} acknowledged writes were lost. Example: {first}");
@@ -77,7 +75,6 @@ fn check_no_lost_writes(report: &VerifyReport) -> Invariant {
             (Some(true), message)
         }
     };
-    let first = report.lost_writes.first();
     let since = first.and_then(|first| first.answered_at.parse::<Timestamp>().ok());
     Invariant {
         since: since.map(Time),
@@ -86,10 +83,8 @@ fn check_no_lost_writes(report: &VerifyReport) -> Invariant {
 }
 
 fn check_no_unexpected_rows(report: &VerifyReport) -> Invariant {
-    let (holds, message) = match (
-        report.never_attempted_writes.first(),
-        incomplete_verification_reason(report),
-    ) {
+    let first = report.never_attempted_writes.first();
+    let (holds, message) = match (first, incomplete_verification_reason(report)) {
         (Some(first), _) => {
             let rows = report.never_attempted;
             (
@@ -160,21 +155,13 @@ fn check_instances_match(copies: &[ServerReadResult]) -> Invariant {
         .split_first()
         .map(|(primary, instances)| (&primary.snapshot, instances))
     else {
-        return invariant_result(
-            name,
-            None,
-            "Failed to read the test rows from the primary.".to_owned(),
-        );
+        let message = "Failed to read the test rows from the primary.";
+        return invariant_result(name, None, message.to_owned());
     };
     let mut inconclusive = None;
-    for ServerReadResult {
-        address,
-        catch_up_state,
-        snapshot,
-        extra_writes,
-    } in instances
-    {
-        match (snapshot, catch_up_state) {
+    for instance in instances {
+        let address = &instance.address;
+        match (&instance.snapshot, &instance.catch_up_state) {
             (Err(message), _) | (Ok(_), CatchUpState::Behind(message)) => {
                 inconclusive =
                     inconclusive.or(Some(format!("Failed to verify {address}: {message}")));
@@ -186,9 +173,10 @@ fn check_instances_match(copies: &[ServerReadResult]) -> Invariant {
                         format!("Instance {address} lacks {missing} rows that the primary has.");
                     return invariant_result(name, Some(false), message);
                 }
-                match extra_writes
+                match instance
+                    .extra_writes
                     .as_ref()
-                    .map(|extra_writes| (extra_writes.len(), extra_writes.first()))
+                    .map(|it| (it.len(), it.first()))
                 {
                     Ok((rows, Some(first))) => {
                         let message = format!(
