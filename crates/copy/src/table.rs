@@ -25,6 +25,7 @@ enum Encoding {
     Json,
 }
 
+/// A column that is not generated.
 #[derive(Debug)]
 pub(crate) struct Column {
     /// Quoted.

@@ -92,6 +92,7 @@ fn run_truncation(
     Ok(true)
 }
 
+/// Checks the preconditions and writes the rollback marker.
 fn begin_truncation(
     options: &Options,
     published: &PublishedState,

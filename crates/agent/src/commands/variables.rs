@@ -10,6 +10,7 @@ use crate::operations::replication::stop_applier;
 use crate::sql::session::first_text;
 use crate::util::lock;
 
+/// Validates all names, then reverts the variables.
 pub(crate) async fn revert_variables(
     context: &mut CommandSession<'_>,
     settings: &[String],

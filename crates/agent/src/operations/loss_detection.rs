@@ -28,6 +28,7 @@ pub(crate) async fn check_loss_at_startup(
     recheck_missing_gtids(record_store, session, QueryTimeout::Standard, &expected).await
 }
 
+/// Compares a poll result with the previous one before it is published.
 pub(crate) async fn check_loss_since_last_poll(
     published: &PublishedState,
     record_store: &RecordStore,

@@ -262,6 +262,7 @@ impl AgentPool {
         self.links.get(&ordinal)?.last_writable_at()
     }
 
+    /// Returns a client for one agent. Clients can be used concurrently.
     pub fn client(&self, ordinal: Ordinal) -> Option<AgentClient> {
         let link = self.links.get(&ordinal)?;
         Some(AgentClient {

@@ -1,4 +1,4 @@
-//! Tells the resources task whether each Pod's mysqld started. Only the HA task connects to agents.
+//! Tells the resources task whether each Pod's mysqld started. It has no agent connections.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;

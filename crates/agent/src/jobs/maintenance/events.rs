@@ -114,6 +114,7 @@ pub(super) async fn run(agent: &Agent, running: &RunningMysqld) {
     }
 }
 
+/// Records the latest changes while the primary still accepts writes.
 pub(crate) async fn record_before_switchover(agent: &Arc<Agent>) {
     let Some(running) = agent.mysqld_slot.running() else {
         return;
