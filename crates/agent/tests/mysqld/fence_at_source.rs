@@ -64,7 +64,7 @@ async fn cluster_with_locked_out_replica() -> Cluster {
     let mut rest = Vec::new();
     timeout(Duration::from_secs(3), knocking.read_to_end(&mut rest))
         .await
-        .expect("whoever was logging in is cut off")
+        .expect("the pending login is disconnected")
         .unwrap();
     let replica = cluster
         .wait_for_server(2, "locked out", is_locked_out)

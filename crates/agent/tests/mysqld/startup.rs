@@ -14,12 +14,12 @@ async fn stale_socket_lock_does_not_block_startup() {
     cluster.kill_mysqld(0).await;
     let lock = cluster.instances[0].path("run/mysqld.sock.lock");
     assert!(lock.exists(), "it was killed");
-    let somebody = format!("{}\n", std::process::id());
-    std::fs::write(&lock, &somebody).unwrap();
+    let live_pid = format!("{}\n", std::process::id());
+    std::fs::write(&lock, &live_pid).unwrap();
     cluster.boot(0).await;
     cluster.execute(0, Command::SemiSync { k: 0 }).await;
     let lock = cluster.instances[1].path("run/recipient.sock.lock");
-    std::fs::write(&lock, &somebody).unwrap();
+    std::fs::write(&lock, &live_pid).unwrap();
     let donor = cluster.endpoint(0).await;
     let begun = cluster.send(1, Command::Clone { donor }).await;
     assert_eq!(begun.outcome, CommandOutcome::Started);

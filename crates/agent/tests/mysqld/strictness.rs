@@ -64,7 +64,11 @@ async fn external_replica_may_replicate_but_not_acknowledge() {
         outsider.query_drop(statement).await.unwrap();
     }
     cluster
-        .wait_for_server(0, "whoever acknowledges", reports_external_account)
+        .wait_for_server(
+            0,
+            "the external semi-sync replica",
+            reports_external_account,
+        )
         .await;
     let state = cluster.state(0).await;
     assert_eq!(state.not_strict, vec![cluster.record_version().epoch]);

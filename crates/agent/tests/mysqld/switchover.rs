@@ -184,7 +184,10 @@ async fn wait_for_session_state(hand: &mut Conn, state: &str) {
         "SELECT COUNT(*) FROM performance_schema.threads WHERE processlist_state = '{state}'"
     );
     while hand.query_first(&query).await.unwrap() == Some(0) {
-        assert!(begun.elapsed() < WAIT_TIMEOUT, "nobody's state is {state}");
+        assert!(
+            begun.elapsed() < WAIT_TIMEOUT,
+            "no session has the state {state}"
+        );
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

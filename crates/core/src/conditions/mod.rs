@@ -207,29 +207,21 @@ fn available_condition(observed: &Observed, judgement: &Judgement) -> Condition 
     if let Some(unknown) = unknown_if_unobserved("Available", judgement) {
         return unknown;
     }
-    match serves_writes(observed) {
-        true if is_availability_uncertain(observed) => unknown_condition("Available", judgement),
-        true if standby::source_link(observed).is_some() => condition(
-            "Available",
-            true,
-            "Standby",
-            StandbyReason::Healthy.render(observed),
-        ),
-        true => condition(
-            "Available",
-            true,
-            "PrimaryServes",
-            ConditionDetail::Writable.render(observed),
-        ),
-        false if serves_reads_only(observed) => {
-            condition("Available", false, "ReadsOnly", judgement.why.clone())
-        }
-        false => condition(
-            "Available",
-            false,
-            judgement.situation.as_str(),
-            judgement.why.clone(),
-        ),
+    if !serves_writes(observed) {
+        let reason = if serves_reads_only(observed) {
+            "ReadsOnly"
+        } else {
+            judgement.situation.as_str()
+        };
+        condition("Available", false, reason, judgement.why.clone())
+    } else if is_availability_uncertain(observed) {
+        unknown_condition("Available", judgement)
+    } else if standby::source_link(observed).is_some() {
+        let message = StandbyReason::Healthy.render(observed);
+        condition("Available", true, "Standby", message)
+    } else {
+        let message = ConditionDetail::Writable.render(observed);
+        condition("Available", true, "PrimaryServes", message)
     }
 }
 

@@ -341,12 +341,12 @@ impl SettingDrift {
 }
 
 fn setting_drift(observed: &Observed, name: &str, drift: &SettingDrift) -> String {
-    let action = match drift.dynamic {
-        true if observed.spec.mode == crate::observed::OperatingMode::Paused => {
-            "The operator reverts it when the pause ends".to_owned()
-        }
-        true => "The operator is reverting it".to_owned(),
-        false => format!("It cannot be reverted at runtime, so delete Pod {name} to restore it"),
+    let action = if !drift.dynamic {
+        format!("It cannot be reverted at runtime, so delete Pod {name} to restore it")
+    } else if observed.spec.mode == crate::observed::OperatingMode::Paused {
+        "The operator reverts it when the pause ends".to_owned()
+    } else {
+        "The operator is reverting it".to_owned()
     };
     format!(
         "An enforced setting on {name} was changed: {drift}. {action}. {}",

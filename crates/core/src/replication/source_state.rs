@@ -111,12 +111,12 @@ impl SourceTracker {
             return error.map_or(SourceState::Connecting, SourceState::Stopped);
         }
         let has_everything = sample.executed.contains(&sample.source.logged()) && extra.is_empty();
-        match sample.is_source_frozen() {
-            true if has_everything && has_lasted(&self.frozen, READ_ONLY_CONFIRMATION) => {
-                SourceState::CaughtUp
-            }
-            true => SourceState::CatchingUp,
-            false => SourceState::Following,
+        if !sample.is_source_frozen() {
+            SourceState::Following
+        } else if has_everything && has_lasted(&self.frozen, READ_ONLY_CONFIRMATION) {
+            SourceState::CaughtUp
+        } else {
+            SourceState::CatchingUp
         }
     }
 }

@@ -25,13 +25,15 @@ pub(crate) fn classify(
     let fits = used_bytes.zip(requested).is_some_and(|(used, size)| {
         i128::from(used) * 100 <= size / NANO_UNITS_PER_BYTE * i128::from(USED_PERCENT_MAX)
     });
-    match current > requested {
-        true if fits => Replacement::Needed,
-        true => Replacement::TooSmall {
+    let shrinks = current > requested;
+    if shrinks && !fits {
+        Replacement::TooSmall {
             required_gib: used_bytes.map(|used| used.div_ceil(GIB * USED_PERCENT_MAX / 100)),
-        },
-        false if has_other_class(storage, pvc) => Replacement::Needed,
-        false => Replacement::NotNeeded,
+        }
+    } else if shrinks || has_other_class(storage, pvc) {
+        Replacement::Needed
+    } else {
+        Replacement::NotNeeded
     }
 }
 

@@ -17,7 +17,7 @@ const FAILURE_RETRY_INTERVAL: Duration = Duration::from_secs(15);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Why a resource is not ready.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reason {
     ClusterNotFound,
     /// The cluster is paused or offline.
@@ -27,25 +27,37 @@ pub(crate) enum Reason {
     Conflict,
     NotAdopted,
     Forbidden,
-    #[strum(serialize = "SQLError")]
     SqlError,
     InvalidReference,
     SecretConflict,
-    #[strum(serialize = "APIError")]
     ApiError,
     WaitingForReplicas,
     RotationPostponed,
-    #[strum(serialize = "InitSQLRunning")]
     InitSqlRunning,
-    #[strum(serialize = "InitSQLFailed")]
     InitSqlFailed,
-    #[strum(serialize = "InitSQLInterrupted")]
     InitSqlInterrupted,
 }
 
 impl Reason {
-    pub(super) fn name(self) -> &'static str {
-        self.into()
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::ClusterNotFound => "ClusterNotFound",
+            Self::ClusterSuspended => "ClusterSuspended",
+            Self::Postponed => "Postponed",
+            Self::AgentOutdated => "AgentOutdated",
+            Self::Conflict => "Conflict",
+            Self::NotAdopted => "NotAdopted",
+            Self::Forbidden => "Forbidden",
+            Self::SqlError => "SQLError",
+            Self::InvalidReference => "InvalidReference",
+            Self::SecretConflict => "SecretConflict",
+            Self::ApiError => "APIError",
+            Self::WaitingForReplicas => "WaitingForReplicas",
+            Self::RotationPostponed => "RotationPostponed",
+            Self::InitSqlRunning => "InitSQLRunning",
+            Self::InitSqlFailed => "InitSQLFailed",
+            Self::InitSqlInterrupted => "InitSQLInterrupted",
+        }
     }
 
     /// Whether this is a normal wait, which is neither an error nor worth an Event.

@@ -407,7 +407,10 @@ async fn settings_fault_is_reported_and_ends_when_reverted() {
     cluster.execute(1, freeze).await;
     let deadline = Instant::now() + WAIT_TIMEOUT;
     while !look().await.active.is_empty() {
-        assert!(Instant::now() < deadline, "nobody takes note");
+        assert!(
+            Instant::now() < deadline,
+            "the agent did not report the change"
+        );
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
     }
     cluster.wait_for_server(1, "its settings", as_forced).await;

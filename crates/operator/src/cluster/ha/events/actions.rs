@@ -203,8 +203,8 @@ fn reverted_variables_message(
     Some(messages.join(" "))
 }
 
-/// Returns the event reason and message. For a writable replica, the message explains what to do
-/// instead.
+/// The event for `FenceSelf`, which kills a former primary or a replica that was made writable. For
+/// the latter, the message explains what to do instead.
 fn self_fence_event(observed: &Observed, ordinal: Ordinal) -> (EventReason, String) {
     let was_primary = observed.record.primary_ordinal() == Some(ordinal);
     if let ReplicaState::TakesWrites(reason) = classify_replica(observed, ordinal)
