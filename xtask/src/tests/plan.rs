@@ -34,16 +34,20 @@ const QUICK_AGENT_TESTS: Filters = &[
 /// One test per capability of the operator. The demo covers failover and switchover.
 const QUICK_CLUSTER_TESTS: Filters = &[
     "backup::restores_a_dropped_table",
-    "cluster::scaling_up_and_down_loses_nothing",
-    "deletion::c9_adopts_only_pvcs",
     "diagnostics::a_setting_that_mysqld_refuses",
     "mysql_image::",
     "field_ownership::w4_a_field_that_another_manager_takes_is_yielded_or_reclaimed",
-    "platform::customized_cluster_loses_no_write",
     "real_clients::",
     "real_game_days::a_run_of_one_drill_passes",
     "standby::moves_8_4_in_by_clone",
     "users::",
+];
+
+/// Too slow for CI, but also run under the production profile.
+const SLOW_PRODUCTION_TESTS: Filters = &[
+    "cluster::scaling_up_and_down_loses_nothing",
+    "deletion::c9_adopts_only_pvcs",
+    "platform::customized_cluster_loses_no_write",
 ];
 
 /// The steps to run, in order. An empty `tiers` selects all tiers. A tier that has no
@@ -153,6 +157,11 @@ fn full(tier: Tier) -> Vec<Step> {
             quick_and(&[step("up, faults and down", 60, lifecycle)])
         }
         Tier::Cluster => quick_and(&[
+            step(
+                "slow production tests",
+                20,
+                production(SLOW_PRODUCTION_TESTS),
+            ),
             step("invalid specs and scaling", 30, e2e(&["cluster::"], 1)),
             step("deletion", 30, e2e(&["deletion::"], 1)),
             step(
