@@ -180,7 +180,7 @@ impl FakeApi {
             namespace: text("namespace"),
             name: text("name"),
         };
-        self.with_store(|store| store.create(key, object, "somebody"))
+        self.with_store(|store| store.create(key, object, "test-client"))
             .unwrap();
     }
 
@@ -201,7 +201,7 @@ impl FakeApi {
             };
             let mut object = store.get(&key).unwrap().clone();
             change(&mut object);
-            store.update(&key, object, "somebody");
+            store.update(&key, object, "test-client");
         });
     }
 

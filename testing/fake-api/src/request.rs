@@ -216,7 +216,10 @@ pub(crate) fn list(store: &Store, request: &ApiRequest, lag: Duration) -> (u16, 
 }
 
 pub(crate) fn handle(store: &mut Store, request: &ApiRequest) -> (u16, Value) {
-    let manager = request.query("fieldManager").unwrap_or("nobody").to_owned();
+    let manager = request
+        .query("fieldManager")
+        .unwrap_or("unknown")
+        .to_owned();
     let result = match (request.method.as_str(), request.apply) {
         ("GET", _) => store
             .get(&request.key)

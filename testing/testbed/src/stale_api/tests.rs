@@ -74,7 +74,7 @@ impl FakeUpstream {
             .headers()
             .get("authorization")
             .cloned()
-            .unwrap_or(HeaderValue::from_static("nobody"));
+            .unwrap_or(HeaderValue::from_static("anonymous"));
         let method = request.method();
         let text = format!("{number} {method} {}", token.to_str().unwrap());
         Response::new(Full::new(Bytes::from(text)).boxed_unsync())
