@@ -28,7 +28,7 @@ pub(crate) fn create_class(env: &TestEnv, name: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn missing_class_replaces_nothing_unless_reading_it_is_forbidden() {
+async fn nothing_is_replaced_until_the_class_is_known_to_exist() {
     let env = TestEnv::new(69, &[("shop", 3)]);
     let _process = start_healthy_cluster(&env, "shop", 3).await;
     let storage = json!({"storageClassName": "fats", "size": "2Gi", "replaceVolumes": true});
@@ -53,8 +53,22 @@ async fn missing_class_replaces_nothing_unless_reading_it_is_forbidden() {
     assert_eq!(env.deleted(), [""; 0]);
 
     fail_with(403);
+    env.wait_until("the missing proof", WAIT_TIMEOUT, |env| {
+        reports(env, "may not read StorageClass fats")
+    })
+    .await;
+    assert_idle(&env).await;
+    assert_eq!(env.deleted(), [""; 0]);
+
+    let namespace = &env.api.all(PVCS)[0]["metadata"]["namespace"];
+    let bound = json!({
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim",
+        "metadata": {"name": "other", "namespace": namespace},
+        "spec": {"storageClassName": "fats", "volumeName": "volume"},
+    });
+    env.api.put("v1", PVCS, bound);
     env.wait_until("a new PVC", WAIT_TIMEOUT, |env| {
-        env.api.all(PVCS).len() == 4
+        env.api.all(PVCS).len() == 5
     })
     .await;
 }

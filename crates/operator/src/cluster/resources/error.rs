@@ -34,6 +34,12 @@ pub(super) enum ReconcileError {
          spec.storage.storageClassName, or create the class"
     )]
     StorageClassMissing { class: String },
+    #[error(
+        "The operator may not read StorageClass {class} and no bound PVC in this namespace uses \
+         it, so no PVC is replaced. Check spec.storage.storageClassName. If it is correct, bind a \
+         PVC of that class or allow the operator to get storageclasses"
+    )]
+    StorageClassUnknown { class: String },
     /// The ConfigMap that mysqld reads does not match `spec.config` yet.
     #[error(
         "ConfigMap {config_map} does not contain the new spec.config or spec.image yet. The \
@@ -236,6 +242,7 @@ impl ReconcileError {
             Self::RateLimited { delay, .. } => *delay,
             Self::PvcExpansionRejected { .. }
             | Self::StorageClassMissing { .. }
+            | Self::StorageClassUnknown { .. }
             | Self::SettingsWait { .. }
             | Self::Certificate { .. }
             | Self::InvalidServerCertificate { .. }
@@ -258,6 +265,7 @@ impl ReconcileError {
             Self::Api { .. } => "ApiRefused",
             Self::PvcExpansionRejected { .. } => "VolumeCannotGrow",
             Self::StorageClassMissing { .. } => "StorageClassMissing",
+            Self::StorageClassUnknown { .. } => "StorageClassUnknown",
             Self::SettingsWait { .. } => "SettingsWait",
             Self::Certificate { .. } => "CertificateFailed",
             Self::InvalidServerCertificate { .. } => "ServerCertificateInvalid",

@@ -1,11 +1,13 @@
-//! Postpones `replaceVolumes` while the StorageClass does not exist, because the first replica
-//! would stay down.
+//! Postpones `replaceVolumes` until the StorageClass is known to exist, because the first replica
+//! would otherwise stay down.
 
 use std::sync::Arc;
 
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::api::storage::v1::StorageClass;
 use katazuke_core::storage::replacement::Replacement;
 use kube::Api;
+use kube::api::ListParams;
 
 use super::is_used;
 use crate::cluster::pvc_replacement::classify;
@@ -45,7 +47,22 @@ async fn check_storage_class(pass: Pass<'_>, spec: &ValidatedSpec) -> Result<(),
             class: class.clone(),
         }),
         // An operator that manages only one namespace may not read StorageClasses.
-        Err(kube::Error::Api(status)) if status.code == 403 => Ok(()),
+        Err(kube::Error::Api(status)) if status.code == 403 => require_bound_pvc(pass, class).await,
         Err(source) => Err(ReconcileError::api("read", "StorageClass", class, source)),
     }
+}
+
+/// A bound PVC in the namespace shows that the name is not misspelled.
+async fn require_bound_pvc(pass: Pass<'_>, class: &str) -> Result<(), ReconcileError> {
+    let api: Api<PersistentVolumeClaim> = pass.api();
+    let pvcs = api.list(&ListParams::default()).await;
+    let pvcs =
+        pvcs.map_err(|source| ReconcileError::api("check", "StorageClass", class, source))?;
+    let mut specs = pvcs.iter().filter_map(|pvc| pvc.spec.as_ref());
+    if specs.any(|it| it.storage_class_name.as_deref() == Some(class) && it.volume_name.is_some()) {
+        return Ok(());
+    }
+    Err(ReconcileError::StorageClassUnknown {
+        class: class.to_owned(),
+    })
 }
