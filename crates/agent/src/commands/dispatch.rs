@@ -17,7 +17,7 @@ use crate::commands::{
 };
 use crate::error::{CommandError, failed_to};
 use crate::jobs::supervisor;
-use crate::operations::{CommandSession, peer_accounts, require_running};
+use crate::operations::{CommandSession, peer_accounts, replication, require_running};
 use crate::state::Agent;
 use crate::state::mysqld_slot::MysqldSlot;
 use crate::state::published::PublishedState;
@@ -247,6 +247,12 @@ async fn execute_sql_command(
     {
         // Skip the account updates, which could block waiting for an acknowledgement.
         return access::disable_writes(context, Duration::from_millis(*wait_milliseconds)).await;
+    }
+    if matches!(
+        request.command,
+        Command::Follow { .. } | Command::Promote { .. }
+    ) {
+        replication::release_metadata(context).await?;
     }
     peer_accounts::apply(context).await?;
     durability::apply(context).await?;

@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::error::CommandError;
 use crate::operations::CommandSession;
-use crate::sql::accounts::kill_connection;
+use crate::sql::accounts::{READER_USER, kill_connection};
 use crate::sql::session::column_text;
 
 const APPLIER_STOP_TIMEOUT: Duration = Duration::from_secs(4);
@@ -18,8 +18,24 @@ const COORDINATOR_QUERY: &str = "SELECT processlist_id AS id FROM performance_sc
 const RECEIVER_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
+/// Ends the sessions of `mysql --read-only` that hold locks in the `mysql` database, because those
+/// can block every change of replication (fact 35).
+pub(crate) async fn release_metadata(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
+    let query = format!(
+        "SELECT DISTINCT processlist_id AS id FROM performance_schema.threads \
+         JOIN performance_schema.metadata_locks ON owner_thread_id=thread_id \
+         WHERE processlist_user='{READER_USER}' AND object_schema='mysql'"
+    );
+    let sessions = context.session.query(&query).await?;
+    for id in sessions.iter().filter_map(|row| column_text(row, "id")) {
+        kill_connection(&mut context.session, &id).await?;
+    }
+    Ok(())
+}
+
 /// Stops the receivers of all channels and waits for `Replica_IO_Running: No`.
 pub(crate) async fn stop_receiver(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
+    release_metadata(context).await?;
     context
         .session
         .execute_with_timeout("STOP REPLICA IO_THREAD", RECEIVER_STOP_TIMEOUT)

@@ -135,3 +135,18 @@ async fn the_read_only_account_cannot_write() {
     let as_administrator = login(primary, "katazuke_admin", &password).await;
     assert_eq!(error_code(as_administrator), 1045);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_read_only_account_cannot_block_a_promotion() {
+    let cluster = Cluster::start_writable(2).await;
+    let replica = &cluster.instances[1];
+    cluster.execute(1, wire::Command::ServeReads).await;
+    let password = std::fs::read_to_string(replica.path("run/reader")).unwrap();
+    let mut session = login(replica, "katazuke_reader", &password).await.unwrap();
+    let lock = "BEGIN; SELECT * FROM mysql.slave_master_info FOR SHARE";
+    run(&mut session, lock).await;
+    cluster.kill_mysqld(0).await;
+    cluster.increment_epoch();
+    cluster.promote(1, 0).await;
+    assert!(session.ping().await.is_err());
+}
