@@ -5,19 +5,25 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, event_messages, start_healthy_cluster};
+use crate::clusters::{
+    SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages, start_healthy_cluster,
+};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
 
 const OPENAPI_PATH: &str = "apis/mysql.katazuke.dev/v1alpha1";
 
-/// Installs the CRD schema, optionally without one field of `status.ha`.
+/// Installs the CRD schema, optionally without one field of `status` or `status.ha`.
 fn install_schema(env: &TestEnv, without: Option<&str>) {
     let crd = serde_json::to_value(api::crd()).unwrap();
     let mut schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone();
-    let record = &mut schema["properties"]["status"]["properties"]["ha"]["properties"];
+    let status = &mut schema["properties"]["status"]["properties"];
     if let Some(field) = without {
-        assert!(record.as_object_mut().unwrap().remove(field).is_some());
+        let parent = match status.get(field) {
+            Some(_) => status,
+            None => &mut status["ha"]["properties"],
+        };
+        assert!(parent.as_object_mut().unwrap().remove(field).is_some());
     }
     let document = json!({
         "metadata": {"name": OPENAPI_PATH},
@@ -98,6 +104,15 @@ async fn mutated_record_is_reported_and_retried_with_backoff() {
     assert_switchover_blocked(&env, &["admission webhook or policy modified status.ha"]).await;
     env.api.with_store(|store| store.admission = None);
     wait_for_switchover(&env).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_crd_without_the_backup_state_causes_no_writes_at_rest() {
+    let env = TestEnv::new(63, &[("shop", 3)]);
+    install_schema(&env, Some("backupState"));
+    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    assert!(env.status("shop")["backupState"].is_null());
+    assert_idle(&env).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -62,6 +62,14 @@ impl StatusWriter {
         if recently_written && only_messages_differ(&previous, &desired) {
             return Ok(());
         }
+        // The CRD of 0.1.1 prunes this field, which would otherwise be written in every pass.
+        if self.written_at.is_some() && previous.backup_state.is_none() {
+            let mut stored = desired.clone();
+            stored.backup_state = None;
+            if stored == previous {
+                return Ok(());
+            }
+        }
         if cluster.write_status(&base, &desired).await? {
             self.written_at = Some(Instant::now());
         }
