@@ -210,3 +210,15 @@ fn a_pause_or_an_archive_gap_does_not_look_fine() {
         assert_eq!(summary.level, level, "{}", summary.name);
     }
 }
+
+#[test]
+fn a_failover_is_critical_before_the_situation_changes() {
+    for (kind, level) in [("Failover", Level::Critical), ("Switchover", Level::Ok)] {
+        let mut object = cluster("shop", "Healthy", &[]);
+        object["status"]["ha"] = json!({
+            "version": 2, "epoch": 1, "k": 1, "acknowledge": "Received",
+            "transition": {"id": "t", "kind": kind, "step": "Fencing", "since": 0},
+        });
+        assert_eq!(summaries(&objects([object]))[0].level, level, "{kind}");
+    }
+}

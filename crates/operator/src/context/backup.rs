@@ -156,12 +156,18 @@ mod tests {
                 json!({"type": kind, "status": status, "reason": reason, "message": "",
                     "lastTransitionTime": "2026-12-01T00:00:00Z"})
             });
-            let report = BackupReport {
+            let mut report = BackupReport {
                 conditions: from_value(conditions.collect()).unwrap(),
                 ..BackupReport::default()
             };
             assert_eq!(report.state(Some(&spec)), expected);
             assert_eq!(report.state(None), "NotConfigured");
+
+            let gap = json!({"newest": [{"id": "b", "name": "b", "sizeBytes": 1,
+                "takenAt": "2026-12-01T00:00:00Z", "verification": "Passed"}]});
+            report.backup = from_value(gap).unwrap();
+            let expected = expected.replace("OK", "BackupNeeded");
+            assert_eq!(report.state(Some(&spec)), expected);
         }
     }
 }
