@@ -391,11 +391,11 @@ spec:
                 - blastClassMax
                 type: object
               image:
-                description: MySQL 8.4 or 9.7 image with the clone and semi-sync plugins, such as mysql:9.7. Changes trigger a rolling restart, primary last.
+                description: MySQL 8.4 or 9.7 image with the clone and semi-sync plugins, such as docker.io/library/mysql:9.7. Changes trigger a rolling restart, primary last.
                 maxLength: 512
                 type: string
                 x-kubernetes-validations:
-                - message: must be a MySQL 8.4 or 9.7 image, such as mysql:9.7
+                - message: must be a MySQL 8.4 or 9.7 image, such as docker.io/library/mysql:9.7
                   rule: self.matches(r'^\S+$')
               maintenanceWindow:
                 description: Rolling restarts, upgrades and volume replacement wait for this window. Failover, repairs, drains, requested switchovers, scaling and dynamic variables do not. By default, changes apply at once.
@@ -5151,7 +5151,7 @@ spec:
                     type: string
                 type: object
               backupState:
-                description: OK, NotConfigured, Unknown, or the reason of the condition Archiving, BackedUp or Verified that is failing or still pending.
+                description: OK, NotConfigured, Unknown, BackupNeeded after a gap in the binary logs, or the reason of the condition Archiving, BackedUp or Verified that is failing or still pending.
                 maxLength: 1572864
                 type: string
               conditions:

@@ -8,7 +8,7 @@
 # PVCs.
 #
 # The image exists only in the local test cluster (cargo xtask demo). Elsewhere, use `image:
-# mysql:9.7`.
+# docker.io/library/mysql:9.7`.
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata:

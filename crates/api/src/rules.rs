@@ -119,7 +119,7 @@ pub(crate) fn all() -> Vec<CelRule> {
     rules.push(rule(
         "spec.image",
         r"self.matches(r'^\S+$')",
-        "must be a MySQL 8.4 or 9.7 image, such as mysql:9.7",
+        "must be a MySQL 8.4 or 9.7 image, such as docker.io/library/mysql:9.7",
     ));
     rules.extend(storage_rules());
     rules.extend(crate::auto_expand::rules());

@@ -90,7 +90,7 @@ pub struct MySQLClusterSpec {
     /// Number of instances, including the primary: 1 to 9. A single instance has no failover. An even count tolerates no more failures than the odd count below it. Scaling down removes the highest ordinals one at a time, switching over if needed, and preserves acknowledged writes. See deletion.onScaleDown.
     #[serde(default = "default_replicas")]
     pub replicas: i32,
-    /// MySQL 8.4 or 9.7 image with the clone and semi-sync plugins, such as mysql:9.7. Changes trigger a rolling restart, primary last.
+    /// MySQL 8.4 or 9.7 image with the clone and semi-sync plugins, such as docker.io/library/mysql:9.7. Changes trigger a rolling restart, primary last.
     pub image: String,
     /// Data volume of each instance.
     pub storage: StorageSpec,

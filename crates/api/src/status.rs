@@ -67,7 +67,7 @@ pub struct MySQLClusterStatus {
     /// Backups in the store, while spec.backup is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<ClusterBackupStatus>,
-    /// OK, NotConfigured, Unknown, or the reason of the condition Archiving, BackedUp or Verified that is failing or still pending.
+    /// OK, NotConfigured, Unknown, BackupNeeded after a gap in the binary logs, or the reason of the condition Archiving, BackedUp or Verified that is failing or still pending.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup_state: Option<String>,
     /// Progress and result of spec.restore or spec.backup.restorePredecessor, while it is set.

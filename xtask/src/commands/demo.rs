@@ -34,7 +34,8 @@ pub(crate) struct Arguments {
     image: Option<String>,
     /// MySQL image, with --context.
     #[arg(long, value_name = "REF", requires = "context", conflicts_with_all = LOCAL_ONLY_OPTIONS)]
-    #[arg(default_value = "mysql:9.7", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(default_value = "docker.io/library/mysql:9.7")]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
     mysql_image: String,
 }
 

@@ -212,7 +212,7 @@ impl SpecValidator {
         self.check(
             is_valid,
             "spec.image",
-            "must be a MySQL 8.4 or 9.7 image, such as mysql:9.7",
+            "must be a MySQL 8.4 or 9.7 image, such as docker.io/library/mysql:9.7",
         );
     }
 
