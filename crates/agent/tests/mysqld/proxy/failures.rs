@@ -74,7 +74,7 @@ async fn no_session_moves_if_a_program_reads_its_callers_row_count() {
     client.execute("SELECT 1 UNION SELECT 2").await;
     cluster.freeze(0).await;
     cluster.complete_switchover(0, 1).await;
-    assert_eq!(client.execute("CALL shop.total()").await, CLOSED);
+    assert_eq!(client.run("CALL shop.total()").await, CLOSED);
     wait_for_count(&proxy, &closed_total("unknown_state"), 1).await;
 }
 
