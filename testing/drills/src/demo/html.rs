@@ -83,7 +83,7 @@ fn drill_result(report: &DemoReport, step: &StepMeasurement) -> DrillResult {
         details.push("The node also hosted the operator's leader.".to_owned());
     }
     if step.healthy_seconds.is_none() {
-        details.push("The cluster is Degraded until the node is back.".to_owned());
+        details.push("The cluster is Degraded until the crashed node is back.".to_owned());
     }
     let outcome = match (&report.verdict, step.lost) {
         (None, _) => Outcome::NotVerified,

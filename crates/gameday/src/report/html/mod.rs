@@ -129,7 +129,10 @@ fn totals(writes: &WriteStatistics) -> Markup {
             }
             div { dt { "Longest write downtime" } dd { (seconds(unavailable_milliseconds)) } }
             div { dt { "Writes acknowledged" } dd { (acknowledged) " " small { "of " (attempted) } } }
-            div { dt { "Outcome unknown" } dd { (unknown) } }
+            div {
+                dt { "Not acknowledged" }
+                dd { (attempted.saturating_sub(acknowledged)) " " small { (unknown) " may be committed" } }
+            }
         }
     }
 }
