@@ -50,7 +50,7 @@ pub enum Command {
         /// Namespace of the operator, which reports replication lag and its next action
         #[arg(long, default_value = OPERATOR_NAMESPACE)]
         operator_namespace: String,
-        /// Exit with code 6 if a cluster is not Ready
+        /// Exit with code 6 if a cluster is not Ready, or the list is empty
         #[arg(long)]
         check: bool,
     },

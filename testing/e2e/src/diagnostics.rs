@@ -85,7 +85,8 @@ impl ClusterFixture {
 
 /// The plugin as a process of its own, which can be killed.
 pub fn plugin() -> Command {
-    let mut command = Command::new(plugin_directory().join(PLUGIN));
+    let program = std::env::var_os("KATAZUKE_PLUGIN").map(PathBuf::from);
+    let mut command = Command::new(program.unwrap_or_else(|| plugin_directory().join(PLUGIN)));
     command.env("KUBECONFIG", test_bed().cluster.kubeconfig());
     command
 }

@@ -112,7 +112,9 @@ pub(crate) async fn list(
         let lines = format_lines(scope, &clusters, notice.as_deref(), backend.now());
         print_text(out, &join(&lines, invocation.color)).await?;
     }
-    let is_ready = notice.is_none() && clusters.iter().all(|cluster| cluster.ready);
+    // An empty list must not pass: its namespace may be misspelled.
+    let is_ready =
+        notice.is_none() && !clusters.is_empty() && clusters.iter().all(|cluster| cluster.ready);
     Ok(if check && !is_ready {
         ExitStatus::NotReady
     } else {
@@ -237,22 +239,33 @@ fn format_lines(
     lines
 }
 
-/// Cuts the lines to a terminal's size, and keeps the totals in the last one.
+/// Cuts the lines to a terminal's size, and keeps the totals in the last one. A line with a problem
+/// may take two rows, so that its cause stays readable.
 fn fit(mut lines: Vec<Line>, (columns, rows): (u16, u16)) -> Vec<Line> {
     // A terminal without a size reports zero.
     if columns == 0 || rows < 4 {
         return lines;
     }
-    let room = usize::from(rows) - 1;
-    if lines.len() > room {
-        let hidden = lines.drain(room - 1..lines.len() - 1).count();
-        let totals = &mut lines[room - 1].0;
-        *totals = format!("{totals} ({hidden} not shown)");
+    let wrap = |(line, level): &Line| -> Vec<Line> {
+        let characters: Vec<char> = line.chars().collect();
+        let parts = characters.chunks(usize::from(columns));
+        let parts = parts.take(if *level == Level::Ok { 1 } else { 2 });
+        parts.map(|it| (String::from_iter(it), *level)).collect()
+    };
+    let Some((mut totals, level)) = lines.pop() else {
+        return lines;
+    };
+    let mut shown = Vec::new();
+    for (index, parts) in lines.iter().map(wrap).enumerate() {
+        // The totals and the cursor need a row each.
+        if shown.len() + parts.len() + 2 > usize::from(rows) {
+            totals = format!("{totals} ({} not shown)", lines.len() - index);
+            break;
+        }
+        shown.extend(parts);
     }
-    for (line, _) in &mut lines {
-        *line = line.chars().take(usize::from(columns)).collect();
-    }
-    lines
+    shown.extend(wrap(&(totals, level)));
+    shown
 }
 
 fn join(lines: &[Line], color: ColorMode) -> String {

@@ -91,6 +91,14 @@ pub(crate) fn problems(cluster: &MySQLCluster) -> Vec<Problem> {
         let message = "The primary has failed, and a failover is in progress.";
         problems.push(problem(advice, "FailingOver", message));
     }
+    let (ready, replicas) = (status.ready_instances, cluster.spec.replicas);
+    let too_few = ready.filter(|ready| *ready < replicas && !cluster.spec.offline);
+    if let Some(ready) = too_few.filter(|_| situation == "Paused") {
+        let advice = (Level::Warning, Runbook::ClusterUnhealthy, "status");
+        let message =
+            format!("Only {ready} of {replicas} instances are ready, and repairs are paused.");
+        problems.push(problem(advice, "InstancesNotReady", &message));
+    }
     let backups = status
         .backup
         .as_ref()

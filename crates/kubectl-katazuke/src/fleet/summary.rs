@@ -80,7 +80,11 @@ impl Summary {
             primary: status.and_then(|it| it.primary.clone()),
             ready_instances: status.and_then(|it| it.ready_instances),
             replicas: cluster.map(|it| it.spec.replicas),
-            failover_possible: condition("FailoverPossible"),
+            // The condition describes only the replicas.
+            failover_possible: match cluster {
+                Some(cluster) if cluster.spec.paused => Some(false),
+                _ => condition("FailoverPossible"),
+            },
             backup_configured: cluster.map(|it| it.spec.backup.is_some()),
             verified_backup_at: verified.map(|it| it.taken_at.0),
             maintenance: status.and_then(|it| it.maintenance.clone()),

@@ -163,7 +163,7 @@ fn a_small_terminal_shows_the_worst_and_the_totals() {
     let clusters = clusters.into_iter().chain([cluster("e", "Degraded", &[])]);
     assert_eq!(
         join(&fit(lines(clusters), (31, 5)), ColorMode::Disabled),
-        "CLUSTER  LEVEL    READY  FAILOV\ndb/e     Warning  3/3    possib\ndb/a     OK       3/3    possib\nWarning: 1, OK: 4 (3 not shown)\n"
+        "CLUSTER  LEVEL    READY  FAILOV\ndb/e     Warning  3/3    possib\nle  10h ago          –         \nWarning: 1, OK: 4 (4 not shown)\n"
     );
 }
 
@@ -200,14 +200,20 @@ fn a_pause_or_an_archive_gap_does_not_look_fine() {
     gap["status"]["backup"]["restorableFrom"].take();
     let down = [["Available", "False", "NoPrimary", "No."]];
     let stalled = [["Archiving", "False", "StoreUnavailable", "No."]];
-    for (object, level) in [
+    let mut degraded = cluster("degraded", "Paused", &[]);
+    degraded["status"]["readyInstances"] = json!(2);
+    for (mut object, level) in [
         (gap, Level::Warning),
+        (degraded, Level::Warning),
         (cluster("paused", "Paused", &[]), Level::Notice),
         (cluster("down", "Paused", &down), Level::Critical),
         (cluster("stalled", "Paused", &stalled), Level::Warning),
     ] {
+        let is_paused = object["status"]["situation"] == "Paused";
+        object["spec"]["paused"] = json!(is_paused);
         let summary = summaries(&objects([object])).remove(0);
         assert_eq!(summary.level, level, "{}", summary.name);
+        assert_eq!(summary.failover_text() == "impossible", is_paused);
     }
 }
 

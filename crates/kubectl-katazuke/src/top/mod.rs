@@ -136,10 +136,10 @@ impl<B: Backend> Sampler<'_, B> {
         script: &str,
         limit: Duration,
     ) -> Result<ClientOutput, PluginError> {
-        let (account, hint) = if self.args.admin {
-            ("--admin", "")
+        let account = if self.args.admin {
+            "--admin"
         } else {
-            ("--read-only", "; try --admin")
+            "--read-only"
         };
         let mut command = vec![layout::AGENT_BIN, "agent", "mysql", account, "--"];
         command.extend(["--xml", "--force", "--skip-reconnect"]);
@@ -150,11 +150,7 @@ impl<B: Backend> Sampler<'_, B> {
         let exec = self.backend.exec(container, &command, input, &mut stdout);
         let ended = within(limit, instance, exec).await?;
         let failed = |reason: &str| {
-            let hint = if sample::is_account_refused(reason) {
-                hint
-            } else {
-                ""
-            };
+            let hint = sample::connection_hint(reason, self.args.admin);
             let reason = printable(reason);
             PluginError::failed(format!("failed to query {instance}: {reason}{hint}"))
         };

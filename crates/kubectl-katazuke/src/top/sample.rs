@@ -115,16 +115,20 @@ pub(super) fn parse(script: &str, output: &ClientOutput) -> Sample {
     }
 }
 
-/// Whether the administrator can log in despite this error: the agent predates the read-only
-/// account, all connections are in use, or the server is in offline mode.
-pub(super) fn is_account_refused(error: &str) -> bool {
-    let causes = [
-        "too old for --read-only",
-        "ERROR 1040 ",
-        "ERROR 1203 ",
-        "ERROR 3032 ",
-    ];
-    causes.iter().any(|cause| error.contains(cause))
+/// What to add to an error of the client.
+pub(super) fn connection_hint(error: &str, is_admin: bool) -> &'static str {
+    let refusals = ["too old for --read-only", "ERROR 1040 ", "ERROR 1203 "];
+    if error.contains("ERROR 2002 ") {
+        "; mysqld is not running, for example because the instance is fenced or starting"
+    } else if is_admin {
+        ""
+    } else if error.contains("ERROR 3032 ") {
+        "; a change of primary causes this briefly, and --admin connects anyway"
+    } else if refusals.iter().any(|cause| error.contains(cause)) {
+        "; try --admin"
+    } else {
+        ""
+    }
 }
 
 /// Interprets `SHOW REPLICA STATUS`. Its error messages can quote rows, so only numbers are used.

@@ -281,3 +281,15 @@ fn quotes_context_names_for_the_shell() {
     assert_eq!(shell_word("admin@prod-1"), "admin@prod-1");
     assert_eq!(shell_word("it's $x"), r"'it'\''s $x'");
 }
+
+#[test]
+fn a_connection_error_gets_the_hint_for_its_cause() {
+    for (error, is_admin, expected) in [
+        ("ERROR 1040 (HY000)", false, "; try --admin"),
+        ("ERROR 3032 (HY000)", false, "; a change of primary"),
+        ("ERROR 2002 (HY000)", true, "; mysqld is not running"),
+    ] {
+        assert!(sample::connection_hint(error, is_admin).starts_with(expected));
+    }
+    assert_eq!(sample::connection_hint("ERROR 1040 (HY000)", true), "");
+}

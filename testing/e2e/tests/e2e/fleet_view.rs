@@ -57,8 +57,15 @@ fn a_thousand_clusters_need_one_watch_per_kind() {
     for file in ["deploy/00-crd.yaml", "deploy/game-days/00-crds.yaml"] {
         install_crds(test_bed(), file);
     }
+    let check = || plugin().args(["status", "-A", "--check"]).output().unwrap();
+    assert_eq!(check().status.code(), Some(6), "the list is empty");
     create_clusters();
+    assert_eq!(check().status.code(), Some(0));
 
+    let started = Instant::now();
+    let path = "--raw=/apis/mysql.katazuke.dev/v1alpha1/mysqlclusters?limit=1000";
+    let bytes = kubectl(&["get", path]).len();
+    println!("the list of {bytes} bytes took {:?}", started.elapsed());
     let started = Instant::now();
     let listed = run(plugin().args(["status", "-A"])).unwrap();
     println!("status -A took {:?}, including the list", started.elapsed());
