@@ -82,6 +82,12 @@ fn a_thousand_clusters_need_one_watch_per_kind() {
         "the dashboard took {:?}, including the list",
         started.elapsed()
     );
+    // The last request that began before the list had arrived got a page without clusters.
+    let milliseconds = browser.evaluate(
+        "performance.now() - (performance.getEntries().findLast(it =>
+            it.name === location.href && it.encodedBodySize < 100000)?.startTime ?? NaN)",
+    );
+    println!("the page took at most {milliseconds} ms after the list");
     assert_eq!(page.matches("default/shop").count(), CLUSTERS);
     let mut watch = BackgroundClient::start(plugin().args(["status", "-A", "--watch"]), "");
     watch.wait_for_output("default/shop999");
