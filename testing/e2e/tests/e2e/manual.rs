@@ -150,6 +150,8 @@ fn supply_stores(test: &str, cluster: &ClusterFixture, spec: &mut Value) -> Opti
     let restore = spec.get_mut("restore")?;
     let original = backup::backed_up_cluster(&format!("{test}-original"), 1);
     restore["cluster"] = backup::restore_spec(&original)["restore"]["cluster"].clone();
+    let now = original.admin_sql("SELECT DATE_FORMAT(UTC_TIMESTAMP(6), '%Y-%m-%dT%H:%i:%s.%fZ')");
+    replace_if_set(restore, "/time", now.trim());
     Some(original)
 }
 
