@@ -64,6 +64,9 @@ impl ObjectStore {
             .args(["setpriv", "--pdeathsig", "KILL"])
             .arg(&program)
             .args(["server", "-dir=.", "-master.telemetry=false"])
+            // With the default, the master redirects its clients to itself, and can then spin on
+            // a closed stream (https://github.com/seaweedfs/seaweedfs/issues/9045).
+            .arg("-master.port.grpc=19333")
             .args(["-master.volumeSizeLimitMB=256", "-volume.max=50"])
             .args(["-s3", "-s3.config=s3.json", "-s3.port.iceberg=0"])
             .arg(format!("-ip={CLIENT_ADDRESS}"))
