@@ -3,6 +3,8 @@
 //! No field is removed. Sizes are reduced, and whatever an example refers to is supplied, so an
 //! example with a new kind of reference fails until this module supplies it.
 
+use std::sync::Mutex;
+
 use e2e::{ClusterFixture, documentation_pages, documented_resources, test_bed};
 use serde_json::{Value, json};
 use testbed::host::read;
@@ -13,6 +15,8 @@ use testbed::profile::idle_sidecar;
 use crate::{backup, platform, standby, storage};
 
 const VOLUME_SIZE: &str = "1Gi";
+/// Most of an example's time is spent waiting. Three run about six mysqld processes.
+const CONCURRENT_EXAMPLES: usize = 3;
 
 #[test]
 fn every_cluster_example_becomes_ready() {
@@ -28,19 +32,25 @@ fn every_cluster_example_becomes_ready() {
     }
 
     let _store = ObjectStore::start(&test_bed().cluster).unwrap();
-    let mut failed = Vec::new();
-    for (index, (page, example)) in examples.into_iter().enumerate() {
-        let test = format!("manual-{index}");
-        println!("{test}: an example in {}", page.display());
-        // A thread contains the panic, so that one run reports every failing example.
-        if std::thread::spawn(move || run(&test, example))
-            .join()
-            .is_err()
-        {
-            failed.push((index, page));
+    let pending = Mutex::new(examples.into_iter().enumerate());
+    let failed = Mutex::new(Vec::new());
+    let next = || pending.lock().unwrap().next();
+    let run_pending = || {
+        while let Some((index, (page, example))) = next() {
+            let test = format!("manual-{index}");
+            println!("{test}: an example in {}", page.display());
+            // The panic is caught so that one run reports every failing example.
+            if std::panic::catch_unwind(|| run(&test, example)).is_err() {
+                failed.lock().unwrap().push((index, page));
+            }
         }
-    }
-    assert_eq!(failed, []);
+    };
+    std::thread::scope(|scope| {
+        for _ in 0..CONCURRENT_EXAMPLES {
+            scope.spawn(run_pending);
+        }
+    });
+    assert_eq!(failed.into_inner().unwrap(), []);
 }
 
 fn run(test: &str, mut example: Value) {
