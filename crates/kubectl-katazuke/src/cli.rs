@@ -14,7 +14,7 @@ pub struct Cli {
     /// The kubeconfig context to use
     #[arg(long, global = true)]
     pub context: Option<String>,
-    /// Namespace of the cluster (default: the context's namespace)
+    /// Namespace of the cluster (default: the context's namespace, or all for dashboard)
     #[arg(long, short, global = true)]
     pub namespace: Option<String>,
     /// Output format
