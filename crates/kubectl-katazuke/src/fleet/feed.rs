@@ -13,13 +13,15 @@ use kube::runtime::watcher::{self, Event};
 use kube::{Api, Client, Resource, ResourceExt};
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::kubernetes::with_root_cause;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// A denied request fills the audit log, and rarely succeeds soon.
 const REFUSED_RETRY_INTERVAL: Duration = Duration::from_secs(30);
+/// A starting API server refuses valid requests until it has loaded RBAC, service accounts and CRDs.
+const STARTUP_GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// A watch on a dead connection is as silent as one on idle objects.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 /// The probe has its own connection. A renewed watch continues without a new list.
@@ -41,7 +43,7 @@ pub(crate) struct Feed<K> {
 pub(crate) struct Failure {
     pub(crate) since: Timestamp,
     pub(crate) message: String,
-    /// The API server answered, so that a retry is unlikely to help.
+    /// The API server answered and is not starting, so that a retry is unlikely to help.
     pub(crate) is_refusal: bool,
 }
 
@@ -96,14 +98,24 @@ where
         .timeout(WATCH_SECONDS);
     let resource = format!("{}.{}", K::plural(&()), K::group(&()));
     tokio::spawn(async move {
+        let mut grace_end = Instant::now();
         while !sender.is_closed() {
-            let (message, is_refusal) = tokio::select! {
+            let started = Instant::now();
+            let (mut message, mut is_refusal) = tokio::select! {
                 ended = follow(api.clone(), config.clone(), updates, &sender) => match ended {
                     Ok(()) => return,
                     Err(error) => describe(&error, &resource, api.namespace()),
                 },
                 cause = unreachable(&client) => (lost(&cause), false),
             };
+            // Behind a load balancer, a restart can end a working watch without a connection error.
+            if !is_refusal || started.elapsed() > STARTUP_GRACE_PERIOD {
+                grace_end = Instant::now() + STARTUP_GRACE_PERIOD;
+            }
+            if is_refusal && Instant::now() < grace_end {
+                message = format!("the API server may be restarting. If it is not, {message}");
+                is_refusal = false;
+            }
             sender.send_modify(|feed| {
                 let earlier = feed.failure.as_ref().map(|failure| failure.since);
                 feed.failure = Some(Failure {
@@ -213,4 +225,72 @@ fn describe(error: &watcher::Error, resource: &str, namespace: Option<&str>) -> 
         }
     };
     (message, true)
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::{StatusCode, Uri};
+    use axum::{Json, Router, response::IntoResponse};
+    use k8s_openapi::api::coordination::v1::Lease;
+    use serde_json::json;
+
+    use super::*;
+
+    /// Watches for five minutes. `code` gives the HTTP status from the elapsed seconds and whether
+    /// the request is a watch. Returns when a refusal became final, or `None` if the feed recovered.
+    async fn refused_after(
+        code: impl Fn(u64, bool) -> u16 + Copy + Send + Sync + 'static,
+    ) -> Option<u64> {
+        let began = Instant::now();
+        let server = Router::new().fallback(move |uri: Uri| async move {
+            let is_watch = uri.to_string().contains("watch=true");
+            match code(began.elapsed().as_secs(), is_watch) {
+                200 if is_watch => sleep(Duration::from_secs(1)).await.into_response(),
+                200 => {
+                    Json(json!({"metadata": {"resourceVersion": "1"}, "items": []})).into_response()
+                }
+                code => {
+                    let status = json!({"kind": "Status", "status": "Failure", "code": code});
+                    (StatusCode::from_u16(code).unwrap(), Json(status)).into_response()
+                }
+            }
+        });
+        let client = Client::new(server, "default");
+        let mut feed = start::<Lease>(client, None, "", Updates::UntilDropped);
+        let refusal = feed.wait_for(|feed| feed.failure.as_ref().is_some_and(|it| it.is_refusal));
+        if timeout(Duration::from_mins(5), refusal).await.is_ok() {
+            return Some(began.elapsed().as_secs());
+        }
+        assert_eq!(feed.borrow().notice(), None);
+        None
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn refusals_of_a_starting_api_server_are_retried() {
+        for refusal in [401, 403, 404] {
+            for before in [200, 500] {
+                let restart = move |seconds, _| match seconds {
+                    2..60 => before,
+                    60..70 => refusal,
+                    _ => 200,
+                };
+                assert_eq!(refused_after(restart).await, None, "{before}, {refusal}");
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_missing_or_revoked_permission_is_final() {
+        assert_eq!(refused_after(|_, _| 403).await, Some(0));
+        for (revoked, refused) in [(0, 0), (60, 90)] {
+            let only_list = move |seconds, is_watch| {
+                if is_watch && seconds >= revoked {
+                    403
+                } else {
+                    200
+                }
+            };
+            assert_eq!(refused_after(only_list).await, Some(refused));
+        }
+    }
 }
