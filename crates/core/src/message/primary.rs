@@ -116,8 +116,8 @@ impl Render for PrimaryReason {
             ),
             Self::ResumingBeforeReplicas { lag_seconds } => format!(
                 "The primary {primary} is restarting in place because a failover would have to \
-                 wait for the replication applier. Every candidate is at least {lag_seconds} s \
-                 behind."
+                 wait for the replication applier. Every candidate is stopped or at least \
+                 {lag_seconds} s behind."
             ),
             Self::CannotResume(blocker) => format!(
                 "{primary} cannot be restarted as primary: {}.",

@@ -18,7 +18,8 @@ pub(crate) const SLOW_APPLY_SECONDS: u64 = 10;
 /// How long a restarted primary waits for its members to connect. It outlasts a cached DNS record.
 pub(crate) const RECONNECT_TIMEOUT_MILLISECONDS: u64 = 40_000;
 
-/// Whether every member that could be elected is far behind in applying its relay log.
+/// Whether a member that could be elected is far behind in applying its relay log, and every other
+/// one is too or is stopped.
 pub(crate) fn is_failover_slow(observed: &Observed) -> bool {
     let members: Option<Vec<(&Agent, GtidSet)>> = observed
         .record
@@ -34,9 +35,18 @@ pub(crate) fn is_failover_slow(observed: &Observed) -> bool {
     let mut candidates = members
         .iter()
         .filter(|(_, received)| members.iter().all(|(_, other)| received.contains(other)))
-        .filter(|(agent, _)| agent.promotion_blocker().is_none())
+        .filter(|(agent, _)| agent.promotion_blocker().is_none() && !is_stopped(agent))
         .peekable();
     candidates.peek().is_some() && candidates.all(|(agent, _)| is_far_behind(agent))
+}
+
+/// Whether mysqld is stopped, or its applier is stopped with a backlog. Such a member reports no lag
+/// and makes no progress, because a failover starts only the candidate that it waits for.
+fn is_stopped(agent: &Agent) -> bool {
+    agent.server().is_none_or(|server| {
+        server.replication.as_ref().is_some_and(|r| !r.applier)
+            && !server.executed.contains(&server.received())
+    })
 }
 
 fn is_far_behind(agent: &Agent) -> bool {

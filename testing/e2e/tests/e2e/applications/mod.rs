@@ -115,7 +115,7 @@ fn lagging_replica_leaves_the_read_service_unless_it_is_the_last() {
 fn deleted_primary_resumes_while_replicas_apply_a_large_keyless_delete() {
     SHARED.run(|topology| {
         let cluster = topology.cluster;
-let primary = &topology.primary;
+        let primary = &topology.primary;
         let replicas = &topology.replicas;
         cluster.app_sql(
             "CREATE TABLE keyless (n INT, filler CHAR(100));
@@ -143,7 +143,7 @@ let primary = &topology.primary;
             }
             session
         };
-        let locks: Vec<_> = replicas.iter().map(lock_last_row).collect();
+        let mut locks: Vec<_> = replicas.iter().map(lock_last_row).collect();
         let node = cluster.kubectl(&["get", "pod", primary, "-o=jsonpath={.spec.nodeName}"]);
         let cordon = Undo(|| drop(test_bed().cluster.kubectl(["uncordon", &node])));
         cluster.kubectl(&["cordon", &node]);
@@ -151,13 +151,16 @@ let primary = &topology.primary;
         cluster.app_sql("DELETE FROM keyless");
         cluster.kubectl(&["delete", "pod", primary]);
         cluster.wait_for_explanation(&["Progress: ", "rows changed in the current one"]);
+        // A stopped candidate reports no lag, which must not keep the failover waiting.
+        test_bed()
+            .kill_mysqld(&cluster.name.namespace, &replicas[1])
+            .unwrap();
         drop(cordon);
         cluster.app_sql("INSERT INTO keyless VALUES (0, '')");
         assert_eq!(cluster.pod_client(primary).sql("SELECT @@read_only").unwrap(), "0");
-        for mut session in locks {
-            let rows = session.query_value("SELECT COUNT(*) FROM app.keyless");
-            assert_eq!(rows.unwrap(), "150000");
-        }
+        let rows = locks[0].query_value("SELECT COUNT(*) FROM app.keyless");
+        assert_eq!(rows.unwrap(), "150000");
+        drop(locks);
         assert_eq!(cluster.app_sql(count), "1");
         cluster.app_sql("DROP TABLE keyless");
     });
