@@ -245,7 +245,10 @@ mod tests {
         let server = Router::new().fallback(move |uri: Uri| async move {
             let is_watch = uri.to_string().contains("watch=true");
             match code(began.elapsed().as_secs(), is_watch) {
-                200 if is_watch => sleep(Duration::from_secs(1)).await.into_response(),
+                200 if is_watch => {
+                    sleep(Duration::from_secs(1)).await;
+                    ().into_response()
+                }
                 200 => {
                     Json(json!({"metadata": {"resourceVersion": "1"}, "items": []})).into_response()
                 }
