@@ -45,7 +45,8 @@ pub struct AuditEvent {
 /// The authenticated user of a request.
 #[derive(Debug, Clone, Deserialize)]
 pub struct AuditUser {
-    /// `system:serviceaccount:<namespace>:<name>` for a Pod.
+    /// `system:serviceaccount:<namespace>:<name>` for a Pod. Empty if authentication failed.
+    #[serde(default)]
     pub username: String,
 }
 
@@ -147,6 +148,14 @@ impl AuditLog {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn parses_a_request_that_failed_authentication() {
+        let text = r#"{"stage":"ResponseStarted","verb":"get","requestURI":"/","user":{},
+            "responseStatus":{"code":401},"stageTimestamp":"t"}"#;
+        let event: AuditEvent = serde_json::from_str(text).unwrap();
+        assert_eq!(event.user.username, "");
+    }
 
     #[test]
     fn parses_delete_precondition_and_status() {
