@@ -36,7 +36,7 @@ enum LockStatus {
 #[serde(rename_all = "camelCase")]
 pub(super) struct Wait {
     pub(super) id: ConnectionId,
-    /// `row`, or the type of the object with the metadata lock.
+    /// `row`, `flush`, or the type of the object with the metadata lock.
     pub(super) lock: String,
     pub(super) object: Option<String>,
     /// `None` if the blocker is unknown.

@@ -80,6 +80,22 @@ impl Session {
         self.command.as_deref() == Some("Sleep")
     }
 
+    /// `KILL` does not roll back a transaction that has reached the binary log.
+    pub(super) fn is_committing(&self) -> bool {
+        let state = self.state.as_deref().unwrap_or_default();
+        state == "waiting for handler commit" || state.contains("semi-sync ACK")
+    }
+
+    /// No lock table lists this wait.
+    fn flush_wait(&self) -> Option<Wait> {
+        (self.state.as_deref() == Some("Waiting for table flush")).then(|| Wait {
+            id: self.id,
+            lock: "flush".to_owned(),
+            object: None,
+            blocked_by: None,
+        })
+    }
+
     fn runs_statement(&self) -> bool {
         let command = self.command.as_deref().unwrap_or_default();
         !self.is_idle() && !command.starts_with("Binlog Dump")
@@ -100,7 +116,7 @@ pub(super) enum SessionKind {
 pub(super) struct Blocker {
     pub(super) id: ConnectionId,
     pub(super) waiters: usize,
-    /// Only for a client's session.
+    /// Only for a client's session that is not committing.
     pub(super) kill_command: Option<String>,
 }
 
@@ -147,10 +163,12 @@ pub(super) fn activity(sample: Sample, mysql_command: &str) -> Activity {
     };
     let session = |id| sessions.iter().find(|session| session.id == id).cloned();
 
-    let waits = locks::waits(&row_waits, &metadata_locks);
+    let mut waits = locks::waits(&row_waits, &metadata_locks);
     let blocker = |(id, waiters)| {
         let session = session(id);
-        let client = session.as_ref().filter(|it| it.kind == SessionKind::Client);
+        let client = session
+            .as_ref()
+            .filter(|it| it.kind == SessionKind::Client && !it.is_committing());
         let row = Blocker {
             id,
             waiters,
@@ -159,6 +177,8 @@ pub(super) fn activity(sample: Sample, mysql_command: &str) -> Activity {
         WithSession { row, session }
     };
     let heads = locks::head_blockers(&waits);
+    // Added afterwards, so that a waiting FLUSH TABLES WITH READ LOCK remains a head blocker.
+    waits.extend(sessions.iter().filter_map(Session::flush_wait));
     let mut blockers: Vec<_> = heads.into_iter().map(blocker).collect();
     blockers.sort_by_key(|blocker| Reverse(blocker.row.waiters));
 

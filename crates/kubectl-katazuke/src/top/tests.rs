@@ -134,6 +134,30 @@ fn offers_to_kill_only_clients() {
 }
 
 #[test]
+fn does_not_offer_to_kill_a_commit() {
+    for state in [
+        "waiting for handler commit",
+        "Waiting for semi-sync ACK from replica",
+    ] {
+        let mut results = incident();
+        results["sessions"][0] = session(7, "Query", 5, "COMMIT");
+        results["sessions"][0]["state"] = json!(state);
+        let text = view::plain_text(&snapshot_of(&results, None));
+        assert!(text.contains("committing for 5s, blocks 3"), "{text}");
+        assert!(!text.contains("KILL 7"), "{text}");
+    }
+}
+
+#[test]
+fn a_wait_for_a_table_flush_is_a_lock_wait() {
+    let mut waiter = session(8, "Query", 9, "TABLE `t`");
+    waiter["state"] = json!("Waiting for table flush");
+    let text = view::plain_text(&snapshot_of(&json!({"sessions": [waiter]}), None));
+    assert!(text.contains("8   9s    unknown  flush"), "{text}");
+    assert!(text.contains("Running statements: none"), "{text}");
+}
+
+#[test]
 fn an_unreadable_section_is_not_shown_as_empty() {
     let unknown = |results: Value, failed| {
         let text = view::plain_text(&snapshot_of(&results, failed));

@@ -218,6 +218,7 @@ impl Page {
                 let state = match (session.is_idle(), session.transaction_seconds) {
                     (true, Some(_)) => "idle in a transaction",
                     (true, None) => "idle",
+                    (false, _) if session.is_committing() => "committing",
                     (false, _) => "running",
                 };
                 let time = duration(session.seconds);
@@ -228,6 +229,9 @@ impl Page {
         if let Some(command) = kill_command {
             self.push(LineKind::Row, "Killing it rolls back its transaction:");
             self.push(LineKind::Command, command);
+        } else if session.as_ref().is_some_and(Session::is_committing) {
+            let advice = "It waits for a disk or a semi-sync replica; see kubectl katazuke status.";
+            self.push(LineKind::Row, advice);
         }
     }
 }

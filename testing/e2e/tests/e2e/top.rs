@@ -111,4 +111,16 @@ fn names_blockers_and_slow_statements_without_their_values() {
     println!("{text}");
     assert!(text.starts_with(&format!("{replica}, replica of e2e-top/shop")));
     assert!(text.contains("Lock waits: none\n\nRunning statements: none"));
+
+    // A flush waits for every statement that has the table open.
+    let (_reader, reader) = start("DO 1", "SELECT SLEEP(600) FROM orders");
+    snapshot_with(&cluster, "the reader", |it| {
+        let mut sessions = rows(it, "running").iter();
+        sessions.any(|session| session["id"] == reader && session["state"] == "User sleep")
+    });
+    let mut admin = cluster.plugin_command("mysql");
+    let _flush = BackgroundClient::start(admin.arg("--admin"), "FLUSH LOCAL TABLES app.orders;");
+    snapshot_with(&cluster, "a flush wait", |it| {
+        rows(it, "lockWaits").iter().any(|it| it["lock"] == "flush")
+    });
 }
