@@ -20,7 +20,7 @@ use kube::api::{
     ApiResource, DeleteParams, DynamicObject, GroupVersionKind, ListParams, LogParams, Patch,
     PatchParams, PostParams, Preconditions,
 };
-use kube::config::KubeConfigOptions;
+use kube::config::Kubeconfig;
 use kube::{Api, Client, Config, Resource, ResourceExt};
 use manifests::labels::CLUSTER;
 use serde::Serialize;
@@ -62,15 +62,14 @@ impl KubernetesBackend {
 pub(crate) async fn connect(
     context: Option<&str>,
 ) -> Result<(KubernetesBackend, String), PluginError> {
-    let options = KubeConfigOptions {
-        context: context.map(str::to_owned),
-        ..KubeConfigOptions::default()
-    };
-    let config = match context {
-        Some(_) => Config::from_kubeconfig(&options)
+    let has_default = |file: &Kubeconfig| file.current_context.iter().any(|it| !it.is_empty());
+    let config = match Kubeconfig::read() {
+        Ok(file) if context.is_some() || has_default(&file) => kubeconfig::load(file, context)
             .await
-            .map_err(|error| error.to_string()),
-        None => Config::infer().await.map_err(|error| error.to_string()),
+            .map_err(|error| with_root_cause(&error)),
+        Err(error) if context.is_some() => Err(error.to_string()),
+        // In a Pod, this uses the ServiceAccount.
+        Ok(_) | Err(_) => Config::infer().await.map_err(|error| error.to_string()),
     };
     let config = config
         .map_err(|error| PluginError::failed(format!("failed to load kubeconfig: {error}")))?;

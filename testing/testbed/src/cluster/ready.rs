@@ -50,6 +50,7 @@ pub(super) async fn client(layout: &Layout) -> Result<Client, ClusterError> {
     let mut config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default())
         .await
         .map_err(unusable)?;
+    config.proxy_url = None;
     config.read_timeout = Some(Duration::from_secs(10));
     Client::try_from(config).map_err(|source| ClusterError::Api {
         operation: "connect",

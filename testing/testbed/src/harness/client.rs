@@ -187,7 +187,9 @@ async fn load_kubeconfig(path: PathBuf) -> Result<Config, HarnessError> {
     };
     let file = Kubeconfig::read_from(&path).map_err(unusable)?;
     let options = KubeConfigOptions::default();
-    Config::from_custom_kubeconfig(file, &options)
-        .await
-        .map_err(unusable)
+    let config = Config::from_custom_kubeconfig(file, &options).await;
+    let mut config = config.map_err(unusable)?;
+    // The cluster is on this machine, so HTTPS_PROXY does not apply.
+    config.proxy_url = None;
+    Ok(config)
 }

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use kube::Config;
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::Kubeconfig;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::ContextError;
@@ -38,13 +37,8 @@ pub(super) fn connect(context: &str) -> Result<TestHarness<ExistingCluster>, Dem
     if !available.contains(&name) {
         return Err(ContextError::UnknownContext { name, available }.into());
     }
-    let options = KubeConfigOptions {
-        context: Some(name),
-        ..KubeConfigOptions::default()
-    };
     TestHarness::connect(ExistingCluster::default(), async {
-        let config = Config::from_custom_kubeconfig(file, &options).await;
-        config.map_err(invalid)
+        kubeconfig::load(file, Some(context)).await.map_err(invalid)
     })
 }
 
