@@ -188,6 +188,16 @@ fn on_client_host(cluster: &Cluster, script: &str) -> bool {
 
 /// Kills every cluster process without using the code under test.
 fn kill_everything() {
+    let killed = signal_cluster_processes();
+    assert!(
+        killed > 10,
+        "expected more than 10 cluster processes, found {killed}"
+    );
+    eventually("the processes to exit", || signal_cluster_processes() == 0);
+}
+
+/// Sends SIGKILL to the processes in the cluster's cgroups, and returns their number.
+fn signal_cluster_processes() -> i32 {
     let mut groups: Vec<_> = std::fs::read_dir("/sys/fs/cgroup/freezer")
         .or_else(|_| std::fs::read_dir("/sys/fs/cgroup"))
         .unwrap()
@@ -213,10 +223,7 @@ fn kill_everything() {
             .map(|entry| entry.unwrap().path());
         groups.extend(below.filter(|path| path.is_dir()));
     }
-    assert!(
-        killed > 10,
-        "expected more than 10 cluster processes, found {killed}"
-    );
+    killed
 }
 
 #[test]
@@ -229,6 +236,32 @@ fn nothing_is_left_after_everything_was_killed() {
         "leftovers() must report a running cluster"
     );
     kill_everything();
+    cluster::down().unwrap();
+    machine.assert_unchanged();
+}
+
+#[test]
+fn the_cluster_of_another_checkout_is_replaced_only_when_nothing_runs() {
+    let machine = HostGuard::acquire();
+    machine.used.set(true);
+    let other = tempfile::tempdir().unwrap();
+    let mut up = Command::new(env!("CARGO_BIN_EXE_xtask"));
+    up.args(["cluster", "up", "--nodes", "1"]);
+    testbed::host::run(up.env("KATAZUKE_LOCAL_CLUSTER", other.path())).unwrap();
+    let assert_refused = || match cluster::down() {
+        Err(ClusterError::OwnedByOtherCheckout { folder }) => assert_eq!(folder, other.path()),
+        result => panic!("another checkout's cluster was not protected: {result:?}"),
+    };
+    assert_refused();
+
+    kill_everything();
+    // A command that has not started its first process yet holds only the lock.
+    let lock = std::fs::File::open(other.path().join("lock")).unwrap();
+    lock.lock().unwrap();
+    assert_refused();
+    lock.unlock().unwrap();
+
+    machine.up(1);
     cluster::down().unwrap();
     machine.assert_unchanged();
 }

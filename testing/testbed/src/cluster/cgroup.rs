@@ -289,6 +289,15 @@ pub(super) fn cluster_cgroups() -> Result<Vec<PathBuf>, ClusterError> {
         .collect())
 }
 
+/// Whether any of the cluster's cgroups has a process.
+pub(super) fn has_processes() -> Result<bool, ClusterError> {
+    let mut found = Vec::new();
+    for group in cluster_cgroups()? {
+        collect_pids(&group, &mut found);
+    }
+    Ok(!found.is_empty())
+}
+
 /// Removes a cgroup recursively. It must contain no processes.
 pub(super) fn remove(group: &Path) -> Result<(), ClusterError> {
     for child in children(group) {

@@ -34,7 +34,7 @@ pub(super) const API_ON_HOST: &str = "127.0.0.1:26443";
 pub(super) const API_PORT: u16 = 6443;
 /// The port of the stale API proxy.
 pub(super) const API_PROXY_PORT: u16 = 6444;
-/// Records which checkout owns the cluster. Like the cluster, it does not survive a reboot.
+/// Records which checkout owns the cluster.
 pub(super) const OWNER_FILE: &str = "/run/katazuke-local-cluster";
 
 /// One node's number, from which its names and addresses follow.

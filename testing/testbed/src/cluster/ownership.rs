@@ -1,7 +1,7 @@
 //! Allows one cluster per machine and one command per cluster at a time.
 //!
-//! The owner file is valid while the state directory it names exists. It also stores the host state
-//! to restore, because that directory may be deleted while the cluster runs.
+//! The owner file is valid while the state directory it names is in use. It also stores the host
+//! state to restore, because that directory may be deleted while the cluster runs.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::Write;
@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::host::{HostError, create_folder, remove_file};
 
-use super::ClusterError;
 use super::host_changes::SavedHostState;
 use super::layout::{Layout, OWNER_FILE};
+use super::{ClusterError, cgroup};
 
 /// A forked child of a killed command keeps the lock until it calls exec.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -62,7 +62,7 @@ pub(super) enum Owner {
     Unowned,
     ThisCheckout,
     OtherCheckout(PathBuf),
-    /// The state directory was deleted, so any checkout may clean up.
+    /// The state directory was deleted or nothing runs, so any checkout may clean up.
     Abandoned,
 }
 
@@ -82,9 +82,18 @@ pub(super) fn owner(layout: &Layout) -> Owner {
         None if Path::new(OWNER_FILE).exists() => Owner::Abandoned,
         None => Owner::Unowned,
         Some(claim) if claim.folder == layout.state => Owner::ThisCheckout,
-        Some(claim) if claim.folder.exists() => Owner::OtherCheckout(claim.folder),
+        Some(claim) if is_in_use(&claim.folder) => Owner::OtherCheckout(claim.folder),
         Some(_) => Owner::Abandoned,
     }
+}
+
+/// Whether a command holds the directory's lock or the cluster has a process. The owner file
+/// outlives both if they are killed, and survives a reboot where `/run` is not a tmpfs.
+fn is_in_use(folder: &Path) -> bool {
+    let state = folder.to_owned();
+    // The lock is checked first, because `up` releases it only after it has started the processes.
+    let is_locked = || File::open(Layout { state }.lock()).is_ok_and(|it| it.try_lock().is_err());
+    folder.exists() && (is_locked() || cgroup::has_processes().unwrap_or(true))
 }
 
 /// The host state that was saved before the cluster started.
