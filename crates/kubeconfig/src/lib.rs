@@ -1,62 +1,64 @@
-//! Loads a kubeconfig context with kubectl's proxy rules. `kube` by itself compares `NO_PROXY`
-//! with the address of the proxy instead of the API server, and proxies loopback addresses.
+//! Loads a kubeconfig with kubectl's rules.
+//!
+//! The loader of `kube` fails for a missing file in `KUBECONFIG` and an empty entry in `NO_PROXY`.
+//! It also compares `NO_PROXY` with the address of the proxy instead of the API server, and proxies
+//! loopback addresses.
 
-use http::Uri;
-use hyper_util::client::proxy::matcher::Matcher;
+mod files;
+mod proxy;
+
 use kube::Config;
-use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
+use kube::config::{AuthInfo, Cluster, Context, ExecAuthCluster, Kubeconfig, KubeconfigError};
+
+pub use files::{ReadError, read};
 
 /// The client configuration for `context`, or for the file's current context.
-pub async fn load(file: Kubeconfig, context: Option<&str>) -> Result<Config, KubeconfigError> {
-    let configured = configured_proxy(&file, context);
-    let options = KubeConfigOptions {
-        context: context.map(str::to_owned),
-        ..KubeConfigOptions::default()
-    };
-    let mut config = Config::from_custom_kubeconfig(file, &options).await?;
-    let proxy = configured.or_else(|| {
-        let no_proxy = variable("NO_PROXY").unwrap_or_default();
-        variable("HTTPS_PROXY").filter(|_| !is_exempt(&config.cluster_url, &no_proxy))
-    });
-    config.proxy_url = proxy.as_deref().map(parse_proxy).transpose()?;
+pub fn load(file: &Kubeconfig, context: Option<&str>) -> Result<Config, KubeconfigError> {
+    let (context, cluster, mut user) = select(file, context)?;
+    // This conversion also reads and decodes the CA certificates.
+    let resolved = ExecAuthCluster::try_from(&cluster)?;
+    let server = cluster.server.ok_or(KubeconfigError::MissingClusterUrl)?;
+    let mut config = Config::new(server.parse().map_err(KubeconfigError::ParseClusterUrl)?);
+    let authorities = resolved.certificate_authority_data.as_deref();
+    config.root_cert = authorities.map(certificates).transpose()?;
+    config.accept_invalid_certs = cluster.insecure_skip_tls_verify.unwrap_or(false);
+    config.tls_server_name = cluster.tls_server_name;
+    config.proxy_url = proxy::select(&config.cluster_url, cluster.proxy_url)?;
+    if let Some(namespace) = context.namespace.filter(|it| !it.is_empty()) {
+        config.default_namespace = namespace;
+    }
+    if let Some(exec) = user.exec.as_mut().filter(|it| it.provide_cluster_info) {
+        exec.cluster = Some(resolved);
+    }
+    config.auth_info = user;
     Ok(config)
 }
 
-fn configured_proxy(file: &Kubeconfig, context: Option<&str>) -> Option<String> {
-    let name = context.or(file.current_context.as_deref())?;
-    let context = file.contexts.iter().find(|it| it.name == name)?;
-    let name = &context.context.as_ref()?.cluster;
-    let cluster = file.clusters.iter().find(|it| it.name == *name)?;
-    let proxy = cluster.cluster.as_ref()?.proxy_url.clone();
-    proxy.filter(|proxy| !proxy.is_empty())
+/// A context whose user is missing is anonymous.
+fn select(
+    file: &Kubeconfig,
+    name: Option<&str>,
+) -> Result<(Context, Cluster, AuthInfo), KubeconfigError> {
+    let name = name.or(file.current_context.as_deref());
+    let name = name.ok_or(KubeconfigError::CurrentContextNotSet)?;
+    let context = file.contexts.iter().find(|it| it.name == name);
+    let context = context
+        .and_then(|it| it.context.clone())
+        .ok_or_else(|| KubeconfigError::LoadContext(name.to_owned()))?;
+    let cluster = file.clusters.iter().find(|it| it.name == context.cluster);
+    let cluster = cluster
+        .and_then(|it| it.cluster.clone())
+        .ok_or_else(|| KubeconfigError::LoadClusterOfContext(context.cluster.clone()))?;
+    let mut users = file.auth_infos.iter();
+    let user = users.find(|it| Some(&it.name) == context.user.as_ref());
+    let user = user.and_then(|it| it.auth_info.clone());
+    Ok((context, cluster, user.unwrap_or_default()))
 }
 
-fn variable(name: &str) -> Option<String> {
-    let read = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-    read(name).or_else(|| read(&name.to_lowercase()))
-}
-
-/// Whether `HTTPS_PROXY` does not apply to the server.
-fn is_exempt(server: &Uri, no_proxy: &str) -> bool {
-    // `Matcher` knows neither ports nor `*.domain`, and its `*` matches no IP address.
-    let port = format!(":{}", server.port_u16().unwrap_or(443));
-    let entries = no_proxy.split(',').map(|entry| match entry.trim() {
-        "*" => "*,0.0.0.0/0,::/0",
-        entry => entry.trim_start_matches('*').trim_end_matches(&port),
-    });
-    let entries: Vec<_> = entries.chain(["localhost,127.0.0.0/8,::1"]).collect();
-    let matcher = Matcher::builder().https("any").no(entries.join(","));
-    matcher.build().intercept(server).is_none()
-}
-
-fn parse_proxy(text: &str) -> Result<Uri, KubeconfigError> {
-    let url = match text.split_once("://") {
-        None => format!("http://{text}"),
-        // With either scheme, the proxy resolves the server's name.
-        Some(("socks5h", address)) => format!("socks5://{address}"),
-        Some(_) => text.to_owned(),
-    };
-    url.parse().map_err(KubeconfigError::ParseProxyUrl)
+fn certificates(text: &[u8]) -> Result<Vec<Vec<u8>>, KubeconfigError> {
+    let blocks = pem::parse_many(text).map_err(KubeconfigError::ParseCertificates)?;
+    let certificates = blocks.into_iter().filter(|it| it.tag() == "CERTIFICATE");
+    Ok(certificates.map(pem::Pem::into_contents).collect())
 }
 
 #[cfg(test)]
@@ -64,35 +66,43 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_proxy_is_compared_with_the_api_server() {
-        for (server, no_proxy, expected) in [
-            ("api.example", "", false),
-            ("127.0.0.1:6443", "", true),
-            ("[::1]:6443", "", true),
-            ("localhost", "", true),
-            ("api.example", "other, example", true),
-            ("api.example", ".example", true),
-            ("api.example", "*.example", true),
-            ("api.example", "pi.example", false),
-            ("api.example:6443", "api.example:6443", true),
-            ("api.example:6443", "api.example:443", false),
-            ("192.0.2.1", "192.0.2.0/24", true),
-            ("192.0.2.1", "*", true),
-        ] {
-            let actual = is_exempt(&format!("https://{server}").parse().unwrap(), no_proxy);
-            assert_eq!(actual, expected, "{server} with NO_PROXY={no_proxy}");
-        }
-    }
+    fn loads_the_settings_of_the_selected_context() {
+        // The CA data is one PEM certificate with the content "ca".
+        let file = Kubeconfig::from_yaml(
+            r"
+current-context: other
+contexts:
+- {name: other, context: {cluster: absent}}
+- {name: full, context: {cluster: full, user: full, namespace: db}}
+- {name: bare, context: {cluster: bare, user: absent, namespace: ''}}
+clusters:
+- {name: bare, cluster: {server: 'https://localhost', insecure-skip-tls-verify: true}}
+- name: full
+  cluster:
+    server: https://api.example
+    tls-server-name: kubernetes
+    proxy-url: proxy.example
+    certificate-authority-data: LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0tClkyRT0KLS0tLS1FTkQgQ0VSVElGSUNBVEUtLS0tLQo=
+users:
+- {name: full, user: {exec: {command: login, provideClusterInfo: true}}}
+",
+        )
+        .unwrap();
+        let full = load(&file, Some("full")).unwrap();
+        assert_eq!(full.cluster_url, "https://api.example");
+        assert_eq!(full.default_namespace, "db");
+        assert_eq!(full.root_cert, Some(vec![b"ca".to_vec()]));
+        assert!(!full.accept_invalid_certs);
+        assert_eq!(full.tls_server_name.unwrap(), "kubernetes");
+        assert_eq!(full.proxy_url.unwrap(), "http://proxy.example");
+        let for_plugin = full.auth_info.exec.unwrap().cluster.unwrap();
+        assert_eq!(for_plugin.server.unwrap(), "https://api.example");
 
-    #[test]
-    fn accepts_the_proxy_spellings_of_kubectl() {
-        assert_eq!(
-            parse_proxy("proxy.example:3128").unwrap(),
-            "http://proxy.example:3128"
-        );
-        assert_eq!(
-            parse_proxy("socks5h://proxy.example:1080").unwrap(),
-            "socks5://proxy.example:1080"
-        );
+        let bare = load(&file, Some("bare")).unwrap();
+        assert_eq!(bare.default_namespace, "default");
+        assert!(bare.accept_invalid_certs && bare.auth_info.exec.is_none());
+
+        let error = load(&file, None).unwrap_err();
+        assert!(matches!(error, KubeconfigError::LoadClusterOfContext(name) if name == "absent"));
     }
 }

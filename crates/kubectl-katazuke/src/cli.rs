@@ -1,5 +1,7 @@
 //! Command-line definition. Flag names follow kubectl's where an equivalent exists.
 
+use std::path::PathBuf;
+
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
@@ -11,6 +13,9 @@ use crate::logs::parse_duration;
 #[derive(Debug, Parser)]
 #[command(name = "kubectl-katazuke", bin_name = "kubectl katazuke", version)]
 pub struct Cli {
+    /// The kubeconfig file to use instead of $KUBECONFIG or ~/.kube/config
+    #[arg(long, global = true)]
+    pub kubeconfig: Option<PathBuf>,
     /// The kubeconfig context to use
     #[arg(long, global = true)]
     pub context: Option<String>,

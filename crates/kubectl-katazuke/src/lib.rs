@@ -90,7 +90,7 @@ async fn connect_and_run(cli: &Cli) -> Result<ExitStatus, PluginError> {
     if let cli::Command::Completion { shell } = cli.command {
         return command::print_completion(shell, &mut stdout).await;
     }
-    let (backend, namespace) = kubernetes::connect(cli.context.as_deref()).await?;
+    let (backend, namespace) = kubernetes::connect(cli)?;
     let invocation = command::Invocation {
         cli,
         namespace: cli.namespace.clone().unwrap_or(namespace),

@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::kubernetes::with_root_cause;
+use crate::kubernetes::{credential_failure, describe_failure};
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// A denied request fills the audit log, and rarely succeeds soon.
@@ -43,8 +43,16 @@ pub(crate) struct Feed<K> {
 pub(crate) struct Failure {
     pub(crate) since: Timestamp,
     pub(crate) message: String,
-    /// The API server answered and is not starting, so that a retry is unlikely to help.
+    /// A retry is unlikely to help: the login has expired, or a running API server has refused.
     pub(crate) is_refusal: bool,
+}
+
+/// Why a watch has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Cause {
+    Transient,
+    Refused,
+    NoCredentials,
 }
 
 impl<K> Feed<K> {
@@ -101,21 +109,22 @@ where
         let mut grace_end = Instant::now();
         while !sender.is_closed() {
             let started = Instant::now();
-            let (mut message, mut is_refusal) = tokio::select! {
+            let (mut message, mut cause) = tokio::select! {
                 ended = follow(api.clone(), config.clone(), updates, &sender) => match ended {
                     Ok(()) => return,
                     Err(error) => describe(&error, &resource, api.namespace()),
                 },
-                cause = unreachable(&client) => (lost(&cause), false),
+                failure = unreachable(&client) => failure,
             };
             // Behind a load balancer, a restart can end a working watch without a connection error.
-            if !is_refusal || started.elapsed() > STARTUP_GRACE_PERIOD {
+            if cause == Cause::Transient || started.elapsed() > STARTUP_GRACE_PERIOD {
                 grace_end = Instant::now() + STARTUP_GRACE_PERIOD;
             }
-            if is_refusal && Instant::now() < grace_end {
+            if cause == Cause::Refused && Instant::now() < grace_end {
                 message = format!("the API server may be restarting. If it is not, {message}");
-                is_refusal = false;
+                cause = Cause::Transient;
             }
+            let is_refusal = cause != Cause::Transient;
             sender.send_modify(|feed| {
                 let earlier = feed.failure.as_ref().map(|failure| failure.since);
                 feed.failure = Some(Failure {
@@ -177,22 +186,31 @@ where
 }
 
 /// Returns the cause once the API server stops answering. Any answer counts, even a refusal.
-async fn unreachable(client: &Client) -> String {
+async fn unreachable(client: &Client) -> (String, Cause) {
     loop {
         sleep(PROBE_INTERVAL).await;
         match timeout(PROBE_TIMEOUT, client.apiserver_version()).await {
             Ok(Ok(_) | Err(kube::Error::Api(_) | kube::Error::SerdeError(_))) => {}
-            Ok(Err(error)) => return with_root_cause(&error),
-            Err(_) => return format!("no response within {} s", PROBE_TIMEOUT.as_secs()),
+            Ok(Err(error)) => return unanswered(&error),
+            Err(_) => return lost(&format!("no response within {} s", PROBE_TIMEOUT.as_secs())),
         }
     }
 }
 
-fn lost(cause: &str) -> String {
-    format!("the API server cannot be reached ({cause}). Check your network and kubeconfig.")
+fn unanswered(error: &kube::Error) -> (String, Cause) {
+    match credential_failure(error) {
+        Some(message) => (message, Cause::NoCredentials),
+        None => lost(&describe_failure(error)),
+    }
 }
 
-fn describe(error: &watcher::Error, resource: &str, namespace: Option<&str>) -> (String, bool) {
+fn lost(cause: &str) -> (String, Cause) {
+    let message =
+        format!("the API server cannot be reached ({cause}). Check your network and kubeconfig.");
+    (message, Cause::Transient)
+}
+
+fn describe(error: &watcher::Error, resource: &str, namespace: Option<&str>) -> (String, Cause) {
     let (verb, status) = match error {
         watcher::Error::InitialListFailed(kube::Error::Api(status)) => ("list", status),
         watcher::Error::WatchStartFailed(kube::Error::Api(status))
@@ -200,8 +218,8 @@ fn describe(error: &watcher::Error, resource: &str, namespace: Option<&str>) -> 
         | watcher::Error::WatchError(status) => ("watch", status),
         watcher::Error::InitialListFailed(error)
         | watcher::Error::WatchStartFailed(error)
-        | watcher::Error::WatchFailed(error) => return (lost(&with_root_cause(error)), false),
-        watcher::Error::NoResourceVersion => return (error.to_string(), false),
+        | watcher::Error::WatchFailed(error) => return unanswered(error),
+        watcher::Error::NoResourceVersion => return (error.to_string(), Cause::Transient),
     };
     let message = match (status.code, namespace) {
         (401, _) => "the API server rejects your credentials. Log in again, and repeat the \
@@ -220,11 +238,11 @@ fn describe(error: &watcher::Error, resource: &str, namespace: Option<&str>) -> 
         _ => {
             return (
                 format!("failed to {verb} {resource}: {}", status.message),
-                false,
+                Cause::Transient,
             );
         }
     };
-    (message, true)
+    (message, Cause::Refused)
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! The production `Backend`, which uses the API server from the kubeconfig.
 
+mod connection;
 mod exec;
 mod http;
 mod terminal;
@@ -20,8 +21,7 @@ use kube::api::{
     ApiResource, DeleteParams, DynamicObject, GroupVersionKind, ListParams, LogParams, Patch,
     PatchParams, PostParams, Preconditions,
 };
-use kube::config::Kubeconfig;
-use kube::{Api, Client, Config, Resource, ResourceExt};
+use kube::{Api, Client, Resource, ResourceExt};
 use manifests::labels::CLUSTER;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -34,6 +34,8 @@ use crate::backend::{
     ResourceKind,
 };
 use crate::exit::ExitStatus;
+
+pub(crate) use connection::{connect, credential_failure, describe_failure};
 
 const FIELD_MANAGER: &str = "kubectl-katazuke";
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -58,47 +60,16 @@ impl KubernetesBackend {
     }
 }
 
-/// Returns the backend and the context's default namespace.
-pub(crate) async fn connect(
-    context: Option<&str>,
-) -> Result<(KubernetesBackend, String), PluginError> {
-    let has_default = |file: &Kubeconfig| file.current_context.iter().any(|it| !it.is_empty());
-    let config = match Kubeconfig::read() {
-        Ok(file) if context.is_some() || has_default(&file) => kubeconfig::load(file, context)
-            .await
-            .map_err(|error| with_root_cause(&error)),
-        Err(error) if context.is_some() => Err(error.to_string()),
-        // In a Pod, this uses the ServiceAccount.
-        Ok(_) | Err(_) => Config::infer().await.map_err(|error| error.to_string()),
-    };
-    let config = config
-        .map_err(|error| PluginError::failed(format!("failed to load kubeconfig: {error}")))?;
-    let namespace = config.default_namespace.clone();
-    let client = Client::try_from(config)
-        .map_err(|error| PluginError::failed(format!("invalid kubeconfig: {error}")))?;
-    Ok((KubernetesBackend(client), namespace))
-}
-
 fn api_error(operation: &str, target: NamespacedName<'_>, error: &kube::Error) -> PluginError {
     let NamespacedName { namespace, name } = target;
     let context = format!("failed to {operation} {name} in namespace {namespace}");
     let kube::Error::Api(status) = error else {
-        return PluginError::failed(format!("{context}: {}", with_root_cause(error)));
+        return PluginError::failed(format!("{context}: {}", describe_failure(error)));
     };
     if status.code == 404 {
         return PluginError::not_found(format!("{context}: not found"));
     }
     PluginError::failed(format!("{context}: {}", status.message))
-}
-
-/// The HTTP client reports DNS, TCP and TLS failures alike as "client error (Connect)".
-pub(crate) fn with_root_cause(error: &dyn std::error::Error) -> String {
-    let message = error.to_string();
-    let causes = std::iter::successors(error.source(), |cause| cause.source());
-    match causes.last().map(ToString::to_string) {
-        Some(cause) if !message.contains(&cause) => format!("{message}: {cause}"),
-        Some(_) | None => message,
-    }
 }
 
 /// A 404 response to a list request means that the CRD is not installed.
@@ -406,7 +377,8 @@ impl Backend for KubernetesBackend {
     async fn server_version(&self) -> Result<String, PluginError> {
         let version = self.0.apiserver_version().await;
         let version = version.map_err(|error| {
-            PluginError::failed(format!("failed to get the API server version: {error}"))
+            let cause = describe_failure(&error);
+            PluginError::failed(format!("failed to get the API server version: {cause}"))
         })?;
         Ok(version.git_version)
     }

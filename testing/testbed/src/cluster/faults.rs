@@ -156,7 +156,7 @@ impl Node {
     fn wait_for_ready_status(&self, status: &str) -> Result<(), ClusterError> {
         let layout = &self.cluster.layout;
         ready::block_on(async {
-            let client = ready::client(layout).await?;
+            let client = ready::client(layout)?;
             ready::wait_for_node_status(layout, &client, &self.name(), status).await
         })
     }

@@ -88,9 +88,7 @@ impl Cluster {
     /// Name and status of the Ready condition ("True", "False", "Unknown") of
     /// every node, as the API server has them.
     pub fn node_statuses(&self) -> Result<Vec<(String, String)>, ClusterError> {
-        ready::block_on(async {
-            ready::list_node_statuses(&ready::client(&self.layout).await?).await
-        })
+        ready::block_on(async { ready::list_node_statuses(&ready::client(&self.layout)?).await })
     }
 
     pub fn kubectl_command(&self) -> Command {
@@ -204,7 +202,7 @@ impl Cluster {
 
     fn wait_for_api_server(&self) -> Result<(), ClusterError> {
         ready::block_on(async {
-            let client = ready::client(&self.layout).await?;
+            let client = ready::client(&self.layout)?;
             ready::wait_for_api_server(&self.layout, &client).await
         })
     }

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use k8s_openapi::api::core::v1::{Node, ServiceAccount};
 use kube::api::ListParams;
-use kube::config::{KubeConfigOptions, Kubeconfig};
-use kube::{Api, Client, Config};
+use kube::config::Kubeconfig;
+use kube::{Api, Client};
 
 use super::ClusterError;
 use super::layout::{Layout, NodeNumber};
@@ -40,17 +40,14 @@ where
 }
 
 /// A client of the API server, through the host's loopback.
-pub(super) async fn client(layout: &Layout) -> Result<Client, ClusterError> {
+pub(super) fn client(layout: &Layout) -> Result<Client, ClusterError> {
     let path = layout.kubeconfig();
     let unusable = |source| ClusterError::Kubeconfig {
         path: path.clone(),
         source,
     };
     let file = Kubeconfig::read_from(&path).map_err(unusable)?;
-    let mut config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default())
-        .await
-        .map_err(unusable)?;
-    config.proxy_url = None;
+    let mut config = kubeconfig::load(&file, None).map_err(unusable)?;
     config.read_timeout = Some(Duration::from_secs(10));
     Client::try_from(config).map_err(|source| ClusterError::Api {
         operation: "connect",

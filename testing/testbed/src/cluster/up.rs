@@ -180,7 +180,7 @@ fn finish_startup(
     progress: Progress,
 ) -> Result<(), ClusterError> {
     ready::block_on(async {
-        let api = ready::client(layout).await?;
+        let api = ready::client(layout)?;
         ready::wait_for_api_server(layout, &api).await?;
         progress.step("API server ready");
         control_plane::start_api_clients(layout, localkube)?;

@@ -1,13 +1,13 @@
 //! The test harness and its blocking Kubernetes API client.
 
-use std::path::PathBuf;
+use std::path::Path;
 use std::time::Duration;
 
 use api::MySQLCluster;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::{Pod, Secret, Service};
 use kube::api::ListParams;
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::Kubeconfig;
 use kube::{Api, Client, Config, Resource};
 use manifests::OPERATOR_NAMESPACE;
 use manifests::labels::COMPONENT;
@@ -36,23 +36,18 @@ impl<C: std::fmt::Debug> std::fmt::Debug for TestHarness<C> {
 impl TestHarness {
     /// Connects to the running local cluster.
     pub fn new(cluster: Cluster) -> Result<Self, HarnessError> {
-        let path = cluster.kubeconfig();
-        Self::connect(cluster, load_kubeconfig(path))
+        let config = load_kubeconfig(&cluster.kubeconfig())?;
+        Self::connect(cluster, config)
     }
 }
 
 impl<C> TestHarness<C> {
-    /// Creates a client from the configuration that `config` loads.
-    pub fn connect<E: From<HarnessError>>(
-        cluster: C,
-        config: impl Future<Output = Result<Config, E>>,
-    ) -> Result<Self, E> {
+    pub fn connect(cluster: C, mut config: Config) -> Result<Self, HarnessError> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
             .build()
             .map_err(|source| HarnessError::Runtime { source })?;
-        let mut config = runtime.block_on(config)?;
         config.read_timeout = Some(Duration::from_secs(15));
         let client = runtime
             .block_on(async { Client::try_from(config) })
@@ -180,16 +175,11 @@ impl<C> TestHarness<C> {
     }
 }
 
-async fn load_kubeconfig(path: PathBuf) -> Result<Config, HarnessError> {
-    let unusable = |source| HarnessError::Kubeconfig {
-        path: path.clone(),
-        source: Box::new(source),
-    };
-    let file = Kubeconfig::read_from(&path).map_err(unusable)?;
-    let options = KubeConfigOptions::default();
-    let config = Config::from_custom_kubeconfig(file, &options).await;
-    let mut config = config.map_err(unusable)?;
-    // The cluster is on this machine, so HTTPS_PROXY does not apply.
-    config.proxy_url = None;
-    Ok(config)
+fn load_kubeconfig(path: &Path) -> Result<Config, HarnessError> {
+    Kubeconfig::read_from(path)
+        .and_then(|file| kubeconfig::load(&file, None))
+        .map_err(|source| HarnessError::Kubeconfig {
+            path: path.to_owned(),
+            source: Box::new(source),
+        })
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use kube::config::Kubeconfig;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::ContextError;
@@ -30,16 +29,15 @@ impl Environment for ExistingCluster {
 }
 
 pub(super) fn connect(context: &str) -> Result<TestHarness<ExistingCluster>, DemoError> {
-    let invalid = |error| DemoError::from(ContextError::Kubeconfig(Box::new(error)));
-    let file = Kubeconfig::read().map_err(invalid)?;
+    let file = kubeconfig::read(None).map_err(ContextError::from)?;
     let name = context.to_owned();
     let available: Vec<_> = file.contexts.iter().map(|it| it.name.clone()).collect();
     if !available.contains(&name) {
         return Err(ContextError::UnknownContext { name, available }.into());
     }
-    TestHarness::connect(ExistingCluster::default(), async {
-        kubeconfig::load(file, Some(context)).await.map_err(invalid)
-    })
+    let config = kubeconfig::load(&file, Some(context))
+        .map_err(|error| ContextError::Kubeconfig(Box::new(error)))?;
+    Ok(TestHarness::connect(ExistingCluster::default(), config)?)
 }
 
 /// From now on SIGINT, SIGTERM and SIGHUP fail the current wait instead of ending the process.

@@ -3,6 +3,8 @@
 /// Why the demo could not start or clean up.
 #[derive(Debug, thiserror::Error)]
 pub enum ContextError {
+    #[error(transparent)]
+    Unreadable(#[from] kubeconfig::ReadError),
     #[error("cannot load the kubeconfig ($KUBECONFIG or ~/.kube/config)")]
     Kubeconfig(#[from] Box<kube::config::KubeconfigError>),
     #[error("the kubeconfig has no context \"{name}\"; available contexts: [{}]", .available.join(", "))]

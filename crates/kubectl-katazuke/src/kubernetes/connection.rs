@@ -1,0 +1,97 @@
+//! Connects to the API server, and describes failures without revealing credentials.
+
+use std::error::Error;
+
+use kube::client::AuthError;
+use kube::{Client, Config};
+
+use super::KubernetesBackend;
+use crate::PluginError;
+use crate::cli::Cli;
+use crate::text::printable;
+
+/// Returns the backend and the context's default namespace.
+pub(crate) fn connect(cli: &Cli) -> Result<(KubernetesBackend, String), PluginError> {
+    let config = load_config(cli)?;
+    let namespace = config.default_namespace.clone();
+    let client = Client::try_from(config).map_err(|error| {
+        let invalid = || format!("invalid kubeconfig: {}", describe_failure(&error));
+        PluginError::failed(credential_failure(&error).unwrap_or_else(invalid))
+    })?;
+    Ok((KubernetesBackend(client), namespace))
+}
+
+fn load_config(cli: &Cli) -> Result<Config, PluginError> {
+    let file = kubeconfig::read(cli.kubeconfig.as_deref())
+        .map_err(|error| PluginError::failed(error.to_string()))?;
+    let failed = |error: &(dyn Error + 'static)| {
+        PluginError::failed(format!(
+            "failed to load kubeconfig: {}",
+            describe_failure(error)
+        ))
+    };
+    let is_in_pod = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
+    if cli.context.is_some() || file.current_context.is_some() {
+        kubeconfig::load(&file, cli.context.as_deref()).map_err(|error| failed(&error))
+    } else if is_in_pod && cli.kubeconfig.is_none() {
+        Config::incluster().map_err(|error| failed(&error))
+    } else {
+        Err(PluginError::failed(
+            "no kubeconfig context is selected. Check KUBECONFIG or --kubeconfig, or pass --context.",
+        ))
+    }
+}
+
+fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
+    std::iter::successors(Some(error), |&cause| cause.source())
+}
+
+/// Explains why the kubeconfig's credentials are unavailable, if that is the cause. The messages of
+/// `kube` quote the arguments, environment and output of a credential plugin.
+pub(crate) fn credential_failure(error: &(dyn Error + 'static)) -> Option<String> {
+    // rustls has no error variant for this.
+    if error.to_string().contains("invalid private key")
+        && error.to_string().contains("UnsupportedCertVersion")
+    {
+        return Some(
+            "the kubeconfig's client certificate has X.509 version 1, which is not supported. Use a \
+             version 3 certificate or a token."
+                .to_owned(),
+        );
+    }
+    let error = causes(error).find_map(<dyn Error>::downcast_ref::<AuthError>)?;
+    let problem = if let AuthError::AuthExecRun { out, .. } = error {
+        // An interactive credential plugin has written its own message to the terminal.
+        let stderr = printable(String::from_utf8_lossy(&out.stderr).trim());
+        let separator = if stderr.is_empty() { "" } else { ": " };
+        format!(
+            "failed ({}){separator}{}. Log in again, and repeat the command.",
+            out.status,
+            stderr.trim_end_matches('.')
+        )
+    } else if let AuthError::AuthExecStart(error) = error {
+        format!("cannot be started: {error}. Install the program that exec.command names.")
+    } else if let AuthError::AuthExecParse(_) = error {
+        "printed no valid ExecCredential. Check the user's exec settings.".to_owned()
+    } else {
+        return Some(format!("failed to load the credentials: {error}"));
+    };
+    Some(format!("the kubeconfig's credential plugin {problem}"))
+}
+
+/// The HTTP client reports DNS, TCP and TLS failures alike as "client error (Connect)", so this adds
+/// the root cause.
+pub(crate) fn describe_failure(error: &(dyn Error + 'static)) -> String {
+    if let Some(message) = credential_failure(error) {
+        return message;
+    }
+    // The message of `kube` has the proxy's password.
+    if let Some(kube::Error::ProxyProtocolUnsupported { .. }) = error.downcast_ref() {
+        return "the proxy URL must start with http://, https:// or socks5://".to_owned();
+    }
+    let message = error.to_string();
+    match causes(error).last().map(ToString::to_string) {
+        Some(cause) if !message.contains(&cause) => format!("{message}: {cause}"),
+        Some(_) | None => message,
+    }
+}
