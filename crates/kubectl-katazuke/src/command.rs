@@ -30,8 +30,17 @@ pub struct Invocation<'a> {
 impl Invocation<'_> {
     /// Keeps a suggested command in this context. It is empty or starts with a space.
     pub(crate) fn context_option(&self) -> String {
+        let file = self.cli.kubeconfig.as_deref();
+        let file = file.map(|it| format!(" --kubeconfig {}", shell_word(&it.to_string_lossy())));
         let context = self.cli.context.as_deref();
-        context.map_or_else(String::new, |it| format!(" --context {}", shell_word(it)))
+        let context = context.map(|it| format!(" --context {}", shell_word(it)));
+        file.into_iter().chain(context).collect()
+    }
+
+    /// Keeps a suggested command in this namespace and context. Without the context, it could change
+    /// a cluster of the same name elsewhere.
+    pub(crate) fn target_options(&self) -> String {
+        format!("--namespace {}{}", self.namespace, self.context_option())
     }
 
     pub(crate) fn object_ref<'a>(&'a self, name: &'a str) -> NamespacedName<'a> {

@@ -41,7 +41,7 @@ pub(crate) async fn run(
     let ExecResult { code, stderr } = backend
         .exec(container, &command, ExecInput::Closed, out)
         .await?;
-    let namespace = &invocation.namespace;
+    let options = invocation.target_options();
     match code {
         0 => Ok(ExitStatus::Success),
         COMPARE_EXIT_DIFFERENT => Err(PluginError::new(
@@ -54,7 +54,7 @@ pub(crate) async fn run(
         )),
         USAGE_ERROR => Err(PluginError::failed(format!(
             "The agent of {primary} is too old to compare. To update it, run: kubectl katazuke \
-             restart {cluster} --namespace {namespace}"
+             restart {cluster} {options}"
         ))),
         _ => Err(PluginError::failed(format!("{primary}: {stderr}"))),
     }

@@ -85,7 +85,7 @@ pub(crate) async fn run(
     if invocation.is_json() {
         print_json(out, &preview).await?;
     } else {
-        print_text(out, &format_preview(&preview)).await?;
+        print_text(out, &format_preview(invocation, &preview)).await?;
     }
     if preview.volumes.iter().any(|volume| !volume.retained) {
         let warning = format!(
@@ -97,15 +97,15 @@ pub(crate) async fn run(
             print_text(out, &format!("{warning}\n")).await?;
         }
     }
-    let namespace = &invocation.namespace;
-    match (mode, preview.blocked_reason()) {
+    let options = invocation.target_options();
+    match (mode, preview.blocked_reason(&options)) {
         (DeleteMode::DryRun, _) => Ok(ExitStatus::Success),
         (DeleteMode::Unconfirmed | DeleteMode::Confirmed, Some(reason)) => Err(
             PluginError::refused(format!("nothing was deleted: {reason}")),
         ),
         (DeleteMode::Unconfirmed, None) => Err(PluginError::refused(format!(
             "nothing was deleted; to confirm, run: kubectl katazuke delete {cluster} \
-             --namespace {namespace} --yes"
+             {options} --yes"
         ))),
         (DeleteMode::Confirmed, None) => {
             backend.delete_cluster(&resource).await?;
@@ -119,13 +119,12 @@ pub(crate) async fn run(
 
 impl DeletionPreview {
     /// Explains why the cluster cannot be deleted now, and how to unblock it.
-    fn blocked_reason(&self) -> Option<String> {
+    fn blocked_reason(&self, options: &str) -> Option<String> {
         let cluster = &self.cluster;
-        let namespace = &self.namespace;
         if self.protected {
             return Some(format!(
                 "{cluster} is protected. To disable deletion protection, run: kubectl \
-                 --namespace {namespace} patch mysqlclusters.mysql.katazuke.dev {cluster} --type merge --patch \
+                 {options} patch mysqlclusters.mysql.katazuke.dev {cluster} --type merge --patch \
                  '{{\"spec\":{{\"deletion\":{{\"protection\":false}}}}}}'"
             ));
         }
@@ -135,7 +134,7 @@ impl DeletionPreview {
             format!(
                 "the label {PROTECTED} is still set on {}, which would block PVC and namespace \
                  deletion. The operator will remove it shortly. If the cluster is paused or no \
-                 operator is running, run: kubectl --namespace {namespace} label pvc {} \
+                 operator is running, run: kubectl {options} label pvc {} \
                  {PROTECTED}-",
                 pvcs.join(", "),
                 pvcs.join(" ")
@@ -226,7 +225,7 @@ fn preview_pvc(
     }
 }
 
-fn format_preview(preview: &DeletionPreview) -> String {
+fn format_preview(invocation: &Invocation<'_>, preview: &DeletionPreview) -> String {
     let cluster = &preview.cluster;
     let namespace = &preview.namespace;
     let mut text = format!(
@@ -240,10 +239,12 @@ fn format_preview(preview: &DeletionPreview) -> String {
     }
     if !preview.rbac_objects.is_empty() {
         let rbac_objects = preview.rbac_objects.join(", ");
+        let options = invocation.target_options();
+        let context = invocation.context_option();
         let _ = writeln!(
             text,
             "Game day RBAC objects remain, if applied: {rbac_objects}. To remove them, run: kubectl \
-             katazuke gameday allow {cluster} --namespace {namespace} | kubectl delete \
+             katazuke gameday allow {cluster} {options} | kubectl{context} delete \
              --filename -"
         );
     }

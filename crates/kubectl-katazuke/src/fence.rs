@@ -39,7 +39,7 @@ pub(crate) async fn run(
             names.push(instance);
             let patch = fence_patch(&resource, &names);
             backend.patch_cluster(target, &patch).await?;
-            format_confirmation(&resource, instance, target.namespace)
+            format_confirmation(&resource, instance, &invocation.target_options())
         }
         (FenceState::Unfenced, true) => {
             names.retain(|name| *name != instance);
@@ -85,7 +85,7 @@ fn validate_fence(resource: &MySQLCluster, instance: &str) -> Result<(), PluginE
     )))
 }
 
-fn format_confirmation(resource: &MySQLCluster, instance: &str, namespace: &str) -> String {
+fn format_confirmation(resource: &MySQLCluster, instance: &str, options: &str) -> String {
     let cluster = resource.name_any();
     let status = resource.status.as_ref();
     let is_primary = status.and_then(|status| status.primary.as_deref()) == Some(instance);
@@ -101,7 +101,7 @@ fn format_confirmation(resource: &MySQLCluster, instance: &str, namespace: &str)
     };
     format!(
         "{prefix}: {instance} will be taken out of service{switchover_note}. Its Pod and PVC are kept.\n\
-         To undo: kubectl katazuke unfence {cluster} {instance} --namespace {namespace}\n\
-         Check progress: kubectl katazuke status {cluster} --namespace {namespace}\n"
+         To undo: kubectl katazuke unfence {cluster} {instance} {options}\n\
+         Check progress: kubectl katazuke status {cluster} {options}\n"
     )
 }

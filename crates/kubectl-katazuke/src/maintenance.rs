@@ -31,12 +31,12 @@ pub(crate) async fn run(
 ) -> Result<ExitStatus, PluginError> {
     let MaintenanceCommand::Start { cluster } = command;
     let target = invocation.object_ref(cluster);
-    let namespace = target.namespace;
+    let options = invocation.target_options();
     let resource = backend.get_cluster(target).await?;
     if resource.spec.paused {
         return Err(PluginError::refused(format!(
-            "{cluster} is paused; first run: kubectl katazuke resume {cluster} --namespace \
-             {namespace}"
+            "{cluster} is paused; first run: kubectl katazuke resume {cluster} \
+             {options}"
         )));
     }
     let status = resource.status.as_ref();
@@ -63,7 +63,7 @@ pub(crate) async fn run(
     backend.patch_cluster(target, &patch).await?;
     let message = format!(
         "Start of the {} of {cluster} requested. Check progress: kubectl katazuke status \
-         {cluster} --namespace {namespace}\n",
+         {cluster} {options}\n",
         MaintenanceWork::describe(&pending.pending)
     );
     print_text(out, &message).await?;

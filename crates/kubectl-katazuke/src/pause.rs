@@ -33,8 +33,8 @@ pub(crate) async fn run(
     let message = match (desired, is_paused) {
         (PauseState::Paused, false) => format!(
             "{cluster} is paused: reconciliation and automatic failover are disabled. To \
-             resume: kubectl katazuke resume {cluster} --namespace {}\n",
-            invocation.namespace
+             resume: kubectl katazuke resume {cluster} {}\n",
+            invocation.target_options()
         ),
         (PauseState::Paused, true) => format!("{cluster} is already paused\n"),
         (PauseState::Active, true) => format!("{cluster} is resumed\n"),

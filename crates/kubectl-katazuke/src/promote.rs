@@ -40,6 +40,7 @@ pub(crate) async fn run(
     args: &PromoteArgs,
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(&args.cluster);
+    let options = invocation.target_options();
     let mut resource = backend.get_cluster(target).await?;
     for _ in 0..READ_ONLY_POLLS_MAX {
         if args.force || phase(&resource) != Some(SourcePhase::Following) {
@@ -55,7 +56,7 @@ pub(crate) async fn run(
         )),
         None => PluginError::refused(message),
     };
-    if let Some(policy) = check(&resource, args).map_err(refuse)? {
+    if let Some(policy) = check(&resource, args, &options).map_err(refuse)? {
         let patch = json!({"spec": {"source": {"promote": policy}}});
         backend.patch_cluster(target, &patch).await?;
         let message = format!("Promotion of {} requested.", args.cluster);
@@ -64,8 +65,11 @@ pub(crate) async fn run(
     let read = async || backend.get_cluster(target).await;
     let is_withdrawn = AtomicBool::new(false);
     let observe = |resource: &MySQLCluster| {
-        is_withdrawn.store(reason_to_withdraw(resource).is_some(), Ordering::Relaxed);
-        progress(resource)
+        is_withdrawn.store(
+            reason_to_withdraw(resource, &options).is_some(),
+            Ordering::Relaxed,
+        );
+        progress(resource, &options)
     };
     let result = follow_with(invocation, backend, out, &resource, observe, &read).await;
     // A field of another manager would keep server-side apply from removing `spec.source`.
@@ -90,7 +94,11 @@ fn status_message(resource: &MySQLCluster) -> String {
 }
 
 /// Returns the value to set, or `None` if the promotion is already recorded.
-fn check(resource: &MySQLCluster, args: &PromoteArgs) -> Result<Option<PromotionPolicy>, String> {
+fn check(
+    resource: &MySQLCluster,
+    args: &PromoteArgs,
+    options: &str,
+) -> Result<Option<PromotionPolicy>, String> {
     let name = resource.name_any();
     let Some(source) = &resource.spec.source else {
         return Err(format!("{name} is not a standby: it has no spec.source"));
@@ -98,7 +106,7 @@ fn check(resource: &MySQLCluster, args: &PromoteArgs) -> Result<Option<Promotion
     let host = &source.host;
     let why = status_message(resource);
     let force = "To promote without the source, at the risk of data loss, add --force.";
-    let obstacle = condition_obstacle(resource);
+    let obstacle = condition_obstacle(resource, options);
     match phase(resource) {
         Some(SourcePhase::Promoting | SourcePhase::Promoted) => Ok(None),
         _ if resource.spec.paused || resource.spec.offline => Err(format!(
@@ -137,7 +145,7 @@ fn check(resource: &MySQLCluster, args: &PromoteArgs) -> Result<Option<Promotion
 }
 
 /// An obstacle that making the source read-only would not remove.
-fn condition_obstacle(resource: &MySQLCluster) -> Option<String> {
+fn condition_obstacle(resource: &MySQLCluster, options: &str) -> Option<String> {
     let is_writable = phase(resource) == Some(SourcePhase::Following);
     let pending = condition_message(resource, "SourceMatches", "Unknown")
         .filter(|_| is_writable)
@@ -148,17 +156,16 @@ fn condition_obstacle(resource: &MySQLCluster) -> Option<String> {
              before you make the source read-only."
             )
         });
-    lasting_obstacle(resource).or(pending)
+    lasting_obstacle(resource, options).or(pending)
 }
 
 /// An obstacle that waiting would not remove.
-fn lasting_obstacle(resource: &MySQLCluster) -> Option<String> {
+fn lasting_obstacle(resource: &MySQLCluster, options: &str) -> Option<String> {
     let name = resource.name_any();
-    let namespace = resource.namespace().unwrap_or_default();
     let different = condition_message(resource, "SourceMatches", "False").map(|result| {
         format!(
             "Its data differs from the source's. {result} Correct the cause and run kubectl \
-             katazuke compare {name} --namespace {namespace}, or create the standby again."
+             katazuke compare {name} {options}, or create the standby again."
         )
     });
     let is_diverged = phase(resource) == Some(SourcePhase::Diverged);
@@ -173,13 +180,13 @@ fn condition_message(resource: &MySQLCluster, kind: &str, status: &str) -> Optio
 }
 
 /// A request that stayed in the spec would promote the cluster at some unexpected later time.
-fn reason_to_withdraw(resource: &MySQLCluster) -> Option<String> {
+fn reason_to_withdraw(resource: &MySQLCluster, options: &str) -> Option<String> {
     let is_waiting = policy(resource) == Some(PromotionPolicy::WhenCaughtUp)
         && phase(resource) != Some(SourcePhase::Promoting);
-    lasting_obstacle(resource).filter(|_| is_waiting)
+    lasting_obstacle(resource, options).filter(|_| is_waiting)
 }
 
-fn progress(resource: &MySQLCluster) -> Progress {
+fn progress(resource: &MySQLCluster, options: &str) -> Progress {
     match (phase(resource), &resource.spec.source) {
         (Some(SourcePhase::Promoted), _) | (_, None) => Progress::Succeeded(format!(
             "{} is promoted and accepts writes. Keep its former source read-only, and remove \
@@ -195,7 +202,7 @@ fn progress(resource: &MySQLCluster) -> Progress {
                     .to_owned(),
             )
         }
-        (_, Some(_)) => match reason_to_withdraw(resource) {
+        (_, Some(_)) => match reason_to_withdraw(resource, options) {
             Some(reason) => Progress::Failed(format!(
                 "{} was not promoted, and the request is withdrawn. {reason}",
                 resource.name_any()
@@ -238,7 +245,7 @@ mod tests {
             force,
             yes,
         };
-        check(&standby(phase, kind, status), &args)
+        check(&standby(phase, kind, status), &args, "")
     }
 
     #[test]
@@ -253,7 +260,7 @@ mod tests {
         ] {
             let mut resource = standby(phase, "SourceMatches", matches);
             resource.spec.source.as_mut().unwrap().promote = Some(policy);
-            let progress = progress(&resource);
+            let progress = progress(&resource, "");
             let is_failed = matches!(progress, Progress::Failed(_));
             assert_eq!(is_failed, has_failed, "{phase}: {progress:?}");
         }

@@ -29,8 +29,8 @@ pub(crate) async fn run(
     if status.and_then(|status| status.primary.as_deref()) == Some(instance) {
         return Err(PluginError::refused(format!(
             "cannot rebuild {instance} while it is the primary; first run: kubectl katazuke \
-             switchover {cluster} --namespace {}",
-            target.namespace
+             switchover {cluster} {}",
+            invocation.target_options()
         )));
     }
     let pvcs = backend.list_pvcs(target).await?;
@@ -56,17 +56,17 @@ pub(crate) async fn run(
     if !yes {
         return Err(PluginError::refused(format!(
             "no rebuild was requested; to confirm, run: kubectl katazuke rebuild {cluster} \
-             {instance} --namespace {} --yes",
-            target.namespace
+             {instance} {} --yes",
+            invocation.target_options()
         )));
     }
     let value = format!("instance={instance} volume={uid}");
     let patch = json!({"metadata": {"annotations": {REBUILD_ANNOTATION: value}}});
     backend.patch_cluster(target, &patch).await?;
     let message = format!(
-        "Rebuild requested. Check progress: kubectl katazuke status {cluster} --namespace \
+        "Rebuild requested. Check progress: kubectl katazuke status {cluster} \
              {}\n",
-        target.namespace
+        invocation.target_options()
     );
     print_text(out, &message).await?;
     Ok(ExitStatus::Success)

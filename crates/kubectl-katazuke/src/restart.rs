@@ -17,12 +17,12 @@ pub(crate) async fn run(
     cluster: &str,
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(cluster);
-    let namespace = target.namespace;
+    let options = invocation.target_options();
     let api::MySQLCluster { spec, status, .. } = backend.get_cluster(target).await?;
     if spec.paused {
         return Err(PluginError::refused(format!(
-            "{cluster} is paused; first run: kubectl katazuke resume {cluster} --namespace \
-             {namespace}"
+            "{cluster} is paused; first run: kubectl katazuke resume {cluster} \
+             {options}"
         )));
     }
     if spec.offline {
@@ -39,14 +39,14 @@ pub(crate) async fn run(
     };
     let message = format!(
         "Restart of {cluster} requested. {impact} Check progress: kubectl katazuke status \
-         {cluster} --namespace {namespace}\n"
+         {cluster} {options}\n"
     );
     print_text(out, &message).await?;
     if status.is_some_and(|status| status.maintenance.is_some()) {
         backend.warn(&format!(
             "The restart does not apply the changes that wait for the maintenance window. To \
-             apply them too, run: kubectl katazuke maintenance start {cluster} --namespace \
-             {namespace}"
+             apply them too, run: kubectl katazuke maintenance start {cluster} \
+             {options}"
         ));
     }
     Ok(ExitStatus::Success)

@@ -36,7 +36,7 @@ pub(crate) async fn run(
     }
     let generated = format!("manual-{}", backend.now().as_millisecond());
     let id = id.unwrap_or(&generated);
-    validate_switchover(&resource, to, id, target.namespace)?;
+    validate_switchover(&resource, to, id, &invocation.target_options())?;
     let value = match to {
         Some(to) => format!("{id} to={to}"),
         None => id.to_owned(),
@@ -56,8 +56,8 @@ pub(crate) async fn run(
     let earlier = printable(&earlier);
     let message = format!(
         "Switchover {id} of {cluster} to {to} requested.{earlier} Check progress: kubectl katazuke \
-         status {cluster} --namespace {}\n",
-        invocation.namespace
+         status {cluster} {}\n",
+        invocation.target_options()
     );
     print_text(out, &message).await?;
     Ok(ExitStatus::Success)
@@ -87,7 +87,7 @@ fn validate_switchover(
     resource: &MySQLCluster,
     to: Option<&str>,
     id: &str,
-    namespace: &str,
+    options: &str,
 ) -> Result<(), PluginError> {
     let name = resource.name_any();
     let is_word = !id.chars().any(|c| c.is_whitespace() || c == '=');
@@ -103,8 +103,8 @@ fn validate_switchover(
     }
     if resource.spec.paused {
         return Err(PluginError::refused(format!(
-            "{name} is paused; first run: kubectl katazuke resume {name} --namespace \
-             {namespace}"
+            "{name} is paused; first run: kubectl katazuke resume {name} \
+             {options}"
         )));
     }
     let Some(to) = to else { return Ok(()) };
@@ -114,8 +114,8 @@ fn validate_switchover(
     }
     if fenced_instances(resource).contains(&to) {
         return Err(PluginError::refused(format!(
-            "{to} is fenced; first run: kubectl katazuke unfence {name} {to} --namespace \
-             {namespace}"
+            "{to} is fenced; first run: kubectl katazuke unfence {name} {to} \
+             {options}"
         )));
     }
     Ok(())

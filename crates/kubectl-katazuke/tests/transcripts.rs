@@ -205,6 +205,26 @@ async fn commands_send_expected_patches() {
     }
 }
 
+/// A pasted `delete --yes` must not reach a cluster of the same name in the current context.
+#[tokio::test]
+async fn suggested_commands_keep_the_context() {
+    let backend = FakeBackend::default();
+    let options = "--context staging";
+    let mut suggestions = Vec::new();
+    for line in include_str!("transcripts.txt").lines() {
+        if let Some(arguments) = line.strip_prefix("$ kubectl katazuke") {
+            let command = format!("kubectl katazuke {options}{arguments}");
+            let (output, _) = run_command(&backend, &command).await;
+            // Commands in backticks are quoted from a resource's status.
+            let commands = output.lines().flat_map(|it| it.split(" kubectl ").skip(1));
+            suggestions.extend(commands.map(str::to_owned));
+        }
+    }
+    assert!(suggestions.len() >= 30, "{suggestions:#?}");
+    suggestions.retain(|command| !command.contains(options));
+    assert_eq!(suggestions, [] as [String; 0]);
+}
+
 #[tokio::test]
 async fn restart_warns_that_it_omits_pending_maintenance() {
     let command = "kubectl katazuke restart market -n db";

@@ -26,9 +26,10 @@ pub(super) async fn run(
     let created = backend.create_backup(&request).await?;
     let name = created.name_any();
     let message = format!(
-        "Created MySQLBackup {name}. Check progress: kubectl katazuke backup list {} --namespace \
+        "Created MySQLBackup {name}. Check progress: kubectl katazuke backup list {} \
          {}",
-        target.name, target.namespace
+        target.name,
+        invocation.target_options()
     );
     print_progress(invocation, backend, out, &message).await?;
     if args.no_wait {

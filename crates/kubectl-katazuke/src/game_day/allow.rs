@@ -52,10 +52,12 @@ pub(super) async fn run(
         print_json(out, &list).await?;
         return Ok(ExitStatus::Success);
     }
+    let options = invocation.target_options();
+    let context = invocation.context_option();
     let mut text = format!(
         "# RBAC for game days on {cluster}. Apply it, then opt in the namespace and the cluster:\n\
-         #   kubectl label namespace {namespace} {GAME_DAYS}={GAME_DAYS_ALLOWED}\n\
-         #   kubectl --namespace {namespace} patch mysqlclusters.mysql.katazuke.dev {cluster} --type merge --patch '{{\"spec\":{{\"gameDays\":{{\"blastClassMax\":3}}}}}}'\n"
+         #   kubectl{context} label namespace {namespace} {GAME_DAYS}={GAME_DAYS_ALLOWED}\n\
+         #   kubectl {options} patch mysqlclusters.mysql.katazuke.dev {cluster} --type merge --patch '{{\"spec\":{{\"gameDays\":{{\"blastClassMax\":3}}}}}}'\n"
     );
     for object in &objects {
         let object =

@@ -53,12 +53,13 @@ pub(super) async fn run(
     let drills = &created.spec.run.drills;
     let drills: Vec<&str> = drills.iter().map(|drill| drill.name.as_str()).collect();
     let steady_for = &created.spec.run.steady_for;
+    let options = invocation.target_options();
     let message = format!(
         "Created run {run}. It injects faults into {cluster} once its safety checks pass \
          (drills: {}; seed {seed}).\n\
          Each drill waits until {cluster} has been stable for {steady_for}.\n\
-         Check progress: kubectl katazuke gameday report {run} --namespace {namespace}\n\
-         To stop: kubectl katazuke gameday stop {run} --namespace {namespace}\n",
+         Check progress: kubectl katazuke gameday report {run} {options}\n\
+         To stop: kubectl katazuke gameday stop {run} {options}\n",
         drills.join(", ")
     );
     print_text(out, &message).await?;

@@ -34,6 +34,7 @@ pub(super) async fn run(
         let message = format!("No active runs{filter_note} in namespace {namespace}\n");
         print_text(out, &message).await?;
     }
+    let options = invocation.target_options();
     for run in active {
         if !run.spec.stop {
             backend.stop_run(run).await?;
@@ -42,7 +43,7 @@ pub(super) async fn run(
         let cluster = &run.spec.run.cluster;
         let message = format!(
             "Stop requested for {name}: its faults in {cluster} will be reverted. View the \
-             report: kubectl katazuke gameday report {name} --namespace {namespace}\n"
+             report: kubectl katazuke gameday report {name} {options}\n"
         );
         print_text(out, &message).await?;
     }

@@ -53,10 +53,11 @@ pub(crate) async fn run(
     let target = invocation.object_ref(&args.name);
     check_name_is_free(backend, target).await?;
     let created = backend.create_cluster(&cluster).await?;
-    let NamespacedName { namespace, name } = target;
+    let name = target.name;
+    let options = invocation.target_options();
     let message = format!(
-        "Created MySQLCluster {name}. Check progress: kubectl katazuke status {name} --namespace \
-         {namespace}"
+        "Created MySQLCluster {name}. Check progress: kubectl katazuke status {name} \
+         {options}"
     );
     for line in std::iter::once(&message).chain(&notes) {
         print_progress(invocation, backend, out, line).await?;

@@ -41,10 +41,10 @@ pub(super) async fn run(
     print_text(out, warning).await?;
     if !yes {
         let cluster = &selector.cluster;
-        let namespace = &invocation.namespace;
+        let options = invocation.target_options();
         return Err(PluginError::refused(format!(
             "nothing was deleted; to confirm, run: kubectl katazuke rolled-back drop {cluster} \
-             {} {} --namespace {namespace} --yes",
+             {} {} {options} --yes",
             selected.instance, selected.id
         )));
     }

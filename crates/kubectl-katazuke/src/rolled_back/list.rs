@@ -7,7 +7,7 @@ use tokio::io::AsyncWrite;
 use wire::RollbackArchiveListing;
 
 use super::{archive_counts, archives_in_status, list_archives_on_volume};
-use crate::backend::{Backend, NamespacedName};
+use crate::backend::Backend;
 use crate::command::{Invocation, print_json, print_text};
 use crate::error::PluginError;
 use crate::exit::ExitStatus;
@@ -49,7 +49,7 @@ pub(super) async fn run(
         return Ok(ExitStatus::Success);
     }
     let retention = &resource.spec.rebuild.keep_archive_for;
-    let text = format_archives(invocation.object_ref(cluster), &rows, &unlisted, retention);
+    let text = format_archives(invocation, cluster, &rows, &unlisted, retention);
     print_text(out, &text).await?;
     Ok(ExitStatus::Success)
 }
@@ -96,15 +96,13 @@ fn row_from_listing(instance: &str, listing: RollbackArchiveListing) -> Rollback
 }
 
 fn format_archives(
-    target: NamespacedName<'_>,
+    invocation: &Invocation<'_>,
+    cluster: &str,
     rows: &[RollbackArchiveRow],
     unlisted: &[(String, u32)],
     retention: &str,
 ) -> String {
-    let NamespacedName {
-        namespace,
-        name: cluster,
-    } = target;
+    let options = invocation.target_options();
     if rows.is_empty() {
         return format!("{cluster} has no rolled-back transactions\n");
     }
@@ -131,7 +129,7 @@ fn format_archives(
     text.extend(unlisted.iter().map(|(instance, more)| {
         format!(
             "{instance} has {more} more; to list all, run: kubectl katazuke rolled-back list \
-             {cluster} {instance} --namespace {namespace}\n"
+             {cluster} {instance} {options}\n"
         )
     }));
     text.extend([format_retention(retention)]);

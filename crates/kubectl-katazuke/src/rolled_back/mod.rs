@@ -92,8 +92,8 @@ fn select_archive(
         }),
         (_, count) => Err(PluginError::refused(format!(
             "found {count} archives of rolled-back transactions; specify an instance and ID \
-             from: kubectl katazuke rolled-back list {cluster} --namespace {}",
-            invocation.namespace
+             from: kubectl katazuke rolled-back list {cluster} {}",
+            invocation.target_options()
         ))),
     }
 }

@@ -43,8 +43,11 @@ pub(super) async fn run(
             ExitStatus::NoMysqlbinlog,
             format!(
                 "{error}; to decode locally, run: kubectl katazuke rolled-back show {} {} {} \
-                 --namespace {} --raw | mysqlbinlog --base64-output=decode-rows -vv -",
-                selector.cluster, selected.instance, selected.id, invocation.namespace
+                 {} --raw | mysqlbinlog --base64-output=decode-rows -vv -",
+                selector.cluster,
+                selected.instance,
+                selected.id,
+                invocation.target_options()
             ),
         )),
         Err(error) => Err(error),
