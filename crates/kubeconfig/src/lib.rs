@@ -30,6 +30,7 @@ pub fn load(file: &Kubeconfig, context: Option<&str>) -> Result<Config, Kubeconf
     if let Some(exec) = user.exec.as_mut().filter(|it| it.provide_cluster_info) {
         exec.cluster = Some(resolved);
     }
+    trim_token_file(&mut user);
     config.auth_info = user;
     Ok(config)
 }
@@ -53,6 +54,17 @@ fn select(
     let user = users.find(|it| Some(&it.name) == context.user.as_ref());
     let user = user.and_then(|it| it.auth_info.clone());
     Ok((context, cluster, user.unwrap_or_default()))
+}
+
+/// `kube` rejects a token file with a final newline, so such a token is passed inline. Other files
+/// are left to `kube`, which reloads them and reports those that it cannot read.
+fn trim_token_file(user: &mut AuthInfo) {
+    if user.token.is_none()
+        && let Some(Ok(text)) = user.token_file.as_ref().map(std::fs::read_to_string)
+        && text.trim() != text
+    {
+        user.token = Some(text.trim().into());
+    }
 }
 
 fn certificates(text: &[u8]) -> Result<Vec<Vec<u8>>, KubeconfigError> {

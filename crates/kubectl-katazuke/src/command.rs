@@ -11,7 +11,7 @@ use crate::error::PluginError;
 use crate::exit::ExitStatus;
 use crate::fence::FenceState::{Fenced, Unfenced};
 use crate::pause::PauseState::{Active, Paused};
-use crate::text::{ColorMode, shell_word};
+use crate::text::{ColorMode, context_reminder, shell_word};
 use crate::{
     adopt, backup, compare, credential, dashboard, delete, explain, fence, fleet, game_day, import,
     logs, maintenance, mysql, pause, promote, rebuild, report, restart, restore, rolled_back,
@@ -186,6 +186,20 @@ pub(crate) async fn print_text(
     text: &str,
 ) -> Result<(), PluginError> {
     write_and_flush(out, text.as_bytes()).await
+}
+
+/// Prints text from the operator, whose suggested commands name no context.
+pub(crate) async fn print_operator_text(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    out: &mut (dyn AsyncWrite + Unpin),
+    text: &str,
+) -> Result<(), PluginError> {
+    print_text(out, text).await?;
+    if let Some(reminder) = context_reminder(text, &invocation.context_option()) {
+        backend.warn(&reminder);
+    }
+    Ok(())
 }
 
 pub(crate) async fn print_json(

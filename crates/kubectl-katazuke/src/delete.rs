@@ -103,10 +103,10 @@ pub(crate) async fn run(
         (DeleteMode::Unconfirmed | DeleteMode::Confirmed, Some(reason)) => Err(
             PluginError::refused(format!("nothing was deleted: {reason}")),
         ),
-        (DeleteMode::Unconfirmed, None) => Err(PluginError::refused(format!(
-            "nothing was deleted; to confirm, run: kubectl katazuke delete {cluster} \
-             {options} --yes"
-        ))),
+        // A complete command would lack a KUBECONFIG that was set for this one.
+        (DeleteMode::Unconfirmed, None) => Err(PluginError::refused(
+            "nothing was deleted; to confirm, repeat the command with --yes",
+        )),
         (DeleteMode::Confirmed, None) => {
             backend.delete_cluster(&resource).await?;
             if !invocation.is_json() {

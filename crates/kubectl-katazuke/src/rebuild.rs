@@ -54,11 +54,9 @@ pub(crate) async fn run(
     );
     print_text(out, &message).await?;
     if !yes {
-        return Err(PluginError::refused(format!(
-            "no rebuild was requested; to confirm, run: kubectl katazuke rebuild {cluster} \
-             {instance} {} --yes",
-            invocation.target_options()
-        )));
+        return Err(PluginError::refused(
+            "no rebuild was requested; to confirm, repeat the command with --yes",
+        ));
     }
     let value = format!("instance={instance} volume={uid}");
     let patch = json!({"metadata": {"annotations": {REBUILD_ANNOTATION: value}}});

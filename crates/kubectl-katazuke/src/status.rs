@@ -14,7 +14,7 @@ use wire::explanation::Explanation;
 
 use crate::backend::Backend;
 use crate::backup;
-use crate::command::{Invocation, print_json, print_text};
+use crate::command::{Invocation, print_json, print_operator_text};
 use crate::error::PluginError;
 use crate::exit::ExitStatus;
 use crate::explain::words::describe_action;
@@ -35,7 +35,8 @@ pub(crate) async fn run(
         print_json(out, &resource.status).await?;
     } else {
         let response = explain::query_operator(backend, target, operator_namespace).await;
-        print_text(out, &format_status(&resource, &response, invocation.color)).await?;
+        let text = format_status(&resource, &response, invocation.color);
+        print_operator_text(invocation, backend, out, &text).await?;
     }
     Ok(if check && !is_ready(&resource) {
         ExitStatus::NotReady

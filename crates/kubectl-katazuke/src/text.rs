@@ -185,6 +185,12 @@ pub(crate) fn shell_word(text: &str) -> String {
     }
 }
 
+/// What to say after `text` if it suggests a command that lacks `context_option`.
+pub(crate) fn context_reminder(text: &str, context_option: &str) -> Option<String> {
+    (!context_option.is_empty() && text.contains("kubectl "))
+        .then(|| format!("Add{context_option} to the kubectl commands above."))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -8,7 +8,7 @@ use tokio::io::AsyncWrite;
 
 use crate::PluginError;
 use crate::backend::Backend;
-use crate::command::{Invocation, print_json, print_text};
+use crate::command::{Invocation, print_json, print_operator_text, print_text};
 use crate::exit::ExitStatus;
 use crate::text::{ColorMode, Severity, format_table};
 
@@ -42,7 +42,8 @@ pub(crate) async fn run(
         let message = format!("No recent events for {cluster} in namespace {namespace}\n");
         print_text(out, &message).await?;
     } else {
-        print_text(out, &format_entries(invocation.color, &entries)).await?;
+        let text = format_entries(invocation.color, &entries);
+        print_operator_text(invocation, backend, out, &text).await?;
     }
     Ok(ExitStatus::Success)
 }

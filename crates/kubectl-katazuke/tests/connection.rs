@@ -114,6 +114,7 @@ async fn an_unusable_kubeconfig_is_named_without_its_contents() {
             "no kubeconfig context is selected",
         ),
         ("", "", "no kubeconfig context is selected"),
+        ("a", " --context b", "the kubeconfig has no context \"b\""),
     ] {
         let error = files.error(kubeconfig, &format!("status{options}")).await;
         assert!(error.starts_with(expected), "{error}");
@@ -188,14 +189,56 @@ j4LysAIhAMhCwptljgjlkGk3a7TRX6NuZZ/f+ztpExKvviZmoF5r
 -----END CERTIFICATE-----";
 
 #[tokio::test]
-async fn a_version_1_client_certificate_is_explained() {
+async fn an_unusable_client_certificate_or_key_is_explained() {
     let files = Files::new().await;
     files.write("certificate", VERSION_1_CERTIFICATE);
-    files.write("key", &rcgen::KeyPair::generate().unwrap().serialize_pem());
     let user = json!({"client-certificate": "certificate", "client-key": "key"});
     files.write_kubeconfig("a", &user);
-    let error = files.error("a", "status").await;
-    assert!(error.contains("Use a version 3 certificate"), "{error}");
+    let key = rcgen::KeyPair::generate().unwrap().serialize_pem();
+    for (key, expected) in [
+        (key.replace('\n', "\\n"), "is not valid PEM.\n"),
+        (key, "Use a version 3 certificate or a token.\n"),
+    ] {
+        files.write("key", &key);
+        let error = files.error("a", "status").await;
+        assert!(error.ends_with(expected), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn a_token_file_may_end_with_a_newline() {
+    let files = Files::new().await;
+    files.write("token", "t\n");
+    files.write_kubeconfig("a", &json!({"tokenFile": "token"}));
+    assert_eq!(
+        files.error("a", "status shop").await,
+        "failed to get MySQLCluster shop in namespace a: not found\n"
+    );
+}
+
+#[tokio::test]
+async fn a_proxy_failure_is_named_without_the_password() {
+    let files = Files::new().await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let proxy = Router::new().fallback(async || StatusCode::UNAUTHORIZED);
+    tokio::spawn(axum::serve(listener, proxy).into_future());
+    for (scheme, expected) in [
+        ("http", "the connection through the proxy failed"),
+        ("socks5", "SOCKS5 passwords are not supported"),
+        ("ftp", "the proxy URL must start with"),
+    ] {
+        let url = format!("{scheme}://user:s3cret@{address}");
+        let file = json!({
+            "current-context": "a",
+            "contexts": [{"name": "a", "context": {"cluster": "a"}}],
+            "clusters": [{"name": "a", "cluster": {"server": files.server, "proxy-url": url}}],
+        });
+        files.write("a", &file.to_string());
+        let error = files.error("a", "status").await;
+        assert!(error.contains(expected), "{error}");
+        assert!(!error.contains("s3cret"), "{error}");
+    }
 }
 
 // The first byte of each protocol.

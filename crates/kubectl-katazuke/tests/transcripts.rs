@@ -205,7 +205,7 @@ async fn commands_send_expected_patches() {
     }
 }
 
-/// A pasted `delete --yes` must not reach a cluster of the same name in the current context.
+/// A pasted command must not reach a cluster of the same name in the current context.
 #[tokio::test]
 async fn suggested_commands_keep_the_context() {
     let backend = FakeBackend::default();
@@ -216,11 +216,18 @@ async fn suggested_commands_keep_the_context() {
             let command = format!("kubectl katazuke {options}{arguments}");
             let (output, _) = run_command(&backend, &command).await;
             // Commands in backticks are quoted from a resource's status.
+            let reminder = "Add --context staging to the kubectl commands above.";
+            assert_eq!(
+                output.contains("`kubectl "),
+                output.contains(reminder),
+                "{command}"
+            );
+            let output = output.replace(reminder, "");
             let commands = output.lines().flat_map(|it| it.split(" kubectl ").skip(1));
             suggestions.extend(commands.map(str::to_owned));
         }
     }
-    assert!(suggestions.len() >= 30, "{suggestions:#?}");
+    assert!(suggestions.len() >= 25, "{suggestions:#?}");
     suggestions.retain(|command| !command.contains(options));
     assert_eq!(suggestions, [] as [String; 0]);
 }

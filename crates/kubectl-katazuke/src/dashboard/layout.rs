@@ -6,6 +6,7 @@ use maud::{DOCTYPE, Markup, html};
 use crate::fleet::feed::Feed;
 use crate::fleet::problem::{Level, Problem};
 use crate::fleet::runbook::Runbook;
+use crate::text::context_reminder;
 
 pub(super) fn page(token: &str, title: &str, notice: Option<&str>, sections: &Markup) -> Markup {
     html! {
@@ -70,6 +71,7 @@ pub(super) fn problem(problem: &Problem, context: &str) -> Markup {
                 strong { (problem.reason) } " " (problem.message) " "
                 a href={ "runbooks/" (problem.runbook.name()) } { "Runbook" }
             }
+            @if let Some(reminder) = context_reminder(&problem.message, context) { p { (reminder) } }
             (command(&format!("{}{context}", problem.command)))
         }
     }

@@ -13,7 +13,7 @@ use wire::explanation::Explanation;
 
 use crate::PluginError;
 use crate::backend::{Backend, ContainerRef, ExecInput, ExecResult, NamespacedName};
-use crate::command::{Invocation, print_json, print_text};
+use crate::command::{Invocation, print_json, print_operator_text};
 use crate::exit::ExitStatus;
 use crate::operator_namespace::resolve;
 
@@ -70,7 +70,7 @@ pub(crate) async fn run(
         let (snapshot, outcome) = text.split_once("---\n").unwrap_or((&text, ""));
         print_json(out, &ExplainJson { snapshot, outcome }).await?;
     } else {
-        print_text(out, &text).await?;
+        print_operator_text(invocation, backend, out, &text).await?;
     }
     Ok(ExitStatus::Success)
 }

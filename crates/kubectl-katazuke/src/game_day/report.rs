@@ -8,7 +8,7 @@ use tokio::io::AsyncWrite;
 use super::{matches_name, run_not_found, run_to_json};
 use crate::PluginError;
 use crate::backend::Backend;
-use crate::command::{Invocation, print_json, print_text};
+use crate::command::{Invocation, print_json, print_operator_text};
 use crate::exit::ExitStatus;
 
 pub(super) async fn run(
@@ -42,7 +42,7 @@ pub(super) async fn run(
     if invocation.is_json() {
         print_json(out, &json).await?;
     } else {
-        print_text(out, &text).await?;
+        print_operator_text(invocation, backend, out, &text).await?;
     }
     Ok(ExitStatus::Success)
 }

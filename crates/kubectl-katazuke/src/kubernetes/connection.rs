@@ -2,7 +2,8 @@
 
 use std::error::Error;
 
-use kube::client::AuthError;
+use kube::client::{AuthError, RustlsTlsError};
+use kube::config::KubeconfigError;
 use kube::{Client, Config};
 
 use super::KubernetesBackend;
@@ -13,6 +14,15 @@ use crate::text::printable;
 /// Returns the backend and the context's default namespace.
 pub(crate) fn connect(cli: &Cli) -> Result<(KubernetesBackend, String), PluginError> {
     let config = load_config(cli)?;
+    // `kube` would ignore the credentials.
+    if let Some(proxy) = &config.proxy_url
+        && proxy.scheme_str() == Some("socks5")
+        && proxy.to_string().contains('@')
+    {
+        return Err(PluginError::failed(
+            "SOCKS5 passwords are not supported. Use an HTTP proxy, or one without a password.",
+        ));
+    }
     let namespace = config.default_namespace.clone();
     let client = Client::try_from(config).map_err(|error| {
         let invalid = || format!("invalid kubeconfig: {}", describe_failure(&error));
@@ -32,7 +42,13 @@ fn load_config(cli: &Cli) -> Result<Config, PluginError> {
     };
     let is_in_pod = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
     if cli.context.is_some() || file.current_context.is_some() {
-        kubeconfig::load(&file, cli.context.as_deref()).map_err(|error| failed(&error))
+        kubeconfig::load(&file, cli.context.as_deref()).map_err(|error| {
+            if let KubeconfigError::LoadContext(name) = &error {
+                PluginError::failed(format!("the kubeconfig has no context {name:?}"))
+            } else {
+                failed(&error)
+            }
+        })
     } else if is_in_pod && cli.kubeconfig.is_none() {
         Config::incluster().map_err(|error| failed(&error))
     } else {
@@ -49,15 +65,8 @@ fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn
 /// Explains why the kubeconfig's credentials are unavailable, if that is the cause. The messages of
 /// `kube` quote the arguments, environment and output of a credential plugin.
 pub(crate) fn credential_failure(error: &(dyn Error + 'static)) -> Option<String> {
-    // rustls has no error variant for this.
-    if error.to_string().contains("invalid private key")
-        && error.to_string().contains("UnsupportedCertVersion")
-    {
-        return Some(
-            "the kubeconfig's client certificate has X.509 version 1, which is not supported. Use a \
-             version 3 certificate or a token."
-                .to_owned(),
-        );
+    if let Some(kube::Error::RustlsTls(error)) = error.downcast_ref() {
+        return certificate_failure(error).map(|it| format!("the kubeconfig's {it}"));
     }
     let error = causes(error).find_map(<dyn Error>::downcast_ref::<AuthError>)?;
     let problem = if let AuthError::AuthExecRun { out, .. } = error {
@@ -79,6 +88,20 @@ pub(crate) fn credential_failure(error: &(dyn Error + 'static)) -> Option<String
     Some(format!("the kubeconfig's credential plugin {problem}"))
 }
 
+fn certificate_failure(error: &RustlsTlsError) -> Option<&'static str> {
+    if let RustlsTlsError::InvalidIdentityPem(_) = error {
+        // The original message can quote the key.
+        return Some("client certificate or key is not valid PEM.");
+    }
+    // rustls has no error variant for this.
+    let is_version_1 = matches!(error, RustlsTlsError::InvalidPrivateKey(cause)
+        if cause.to_string().contains("UnsupportedCertVersion"));
+    is_version_1.then_some(
+        "client certificate has X.509 version 1, which is not supported. Use a version 3 \
+         certificate or a token.",
+    )
+}
+
 /// The HTTP client reports DNS, TCP and TLS failures alike as "client error (Connect)", so this adds
 /// the root cause.
 pub(crate) fn describe_failure(error: &(dyn Error + 'static)) -> String {
@@ -89,7 +112,14 @@ pub(crate) fn describe_failure(error: &(dyn Error + 'static)) -> String {
     if let Some(kube::Error::ProxyProtocolUnsupported { .. }) = error.downcast_ref() {
         return "the proxy URL must start with http://, https:// or socks5://".to_owned();
     }
-    let message = error.to_string();
+    // The error types of the proxy connectors are private.
+    let is_proxy =
+        |text: String| text.starts_with("tunnel error") || text.starts_with("SOCKS error");
+    let message = if causes(error).map(ToString::to_string).any(is_proxy) {
+        "the connection through the proxy failed".to_owned()
+    } else {
+        error.to_string()
+    };
     match causes(error).last().map(ToString::to_string) {
         Some(cause) if !message.contains(&cause) => format!("{message}: {cause}"),
         Some(_) | None => message,
