@@ -30,9 +30,8 @@ impl ReadError {
 
 /// Reads `explicit`, or else merges those files of `KUBECONFIG` or `~/.kube/config` that exist.
 pub fn read(explicit: Option<&Path>) -> Result<Kubeconfig, ReadError> {
-    let paths = explicit.map_or_else(default_paths, |path| vec![path.to_owned()]);
     let mut merged = Kubeconfig::default();
-    for path in paths {
+    for path in paths(explicit) {
         let mut file = match Kubeconfig::read_from(&path) {
             Err(KubeconfigError::ReadConfig(error, _))
                 if explicit.is_none() && error.kind() == ErrorKind::NotFound =>
@@ -50,7 +49,11 @@ pub fn read(explicit: Option<&Path>) -> Result<Kubeconfig, ReadError> {
     Ok(merged)
 }
 
-fn default_paths() -> Vec<PathBuf> {
+/// The files that [`read`] looks for.
+pub fn paths(explicit: Option<&Path>) -> Vec<PathBuf> {
+    if let Some(path) = explicit {
+        return vec![path.to_owned()];
+    }
     match std::env::var_os("KUBECONFIG").filter(|list| !list.is_empty()) {
         Some(list) => std::env::split_paths(&list).collect(),
         None => Vec::from_iter(std::env::home_dir().map(|home| home.join(".kube/config"))),

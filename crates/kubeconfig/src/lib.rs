@@ -10,7 +10,7 @@ mod proxy;
 use kube::Config;
 use kube::config::{AuthInfo, Cluster, Context, ExecAuthCluster, Kubeconfig, KubeconfigError};
 
-pub use files::{ReadError, read};
+pub use files::{ReadError, paths, read};
 
 /// The client configuration for `context`, or for the file's current context.
 pub fn load(file: &Kubeconfig, context: Option<&str>) -> Result<Config, KubeconfigError> {

@@ -111,7 +111,7 @@ async fn an_unusable_kubeconfig_is_named_without_its_contents() {
         (
             "a",
             " --kubeconfig unset",
-            "no kubeconfig context is selected",
+            "no kubeconfig context is selected in unset.",
         ),
         ("", "", "no kubeconfig context is selected"),
         ("a", " --context b", "the kubeconfig has no context \"b\""),

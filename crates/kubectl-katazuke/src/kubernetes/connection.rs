@@ -52,9 +52,13 @@ fn load_config(cli: &Cli) -> Result<Config, PluginError> {
     } else if is_in_pod && cli.kubeconfig.is_none() {
         Config::incluster().map_err(|error| failed(&error))
     } else {
-        Err(PluginError::failed(
-            "no kubeconfig context is selected. Check KUBECONFIG or --kubeconfig, or pass --context.",
-        ))
+        let paths = kubeconfig::paths(cli.kubeconfig.as_deref());
+        let paths: Vec<_> = paths.iter().map(|it| it.to_string_lossy()).collect();
+        Err(PluginError::failed(format!(
+            "no kubeconfig context is selected in {}. Check that the file exists, and pass \
+             --context or --kubeconfig.",
+            paths.join(", ")
+        )))
     }
 }
 
