@@ -69,7 +69,7 @@ pub struct DemoRun<'a> {
 }
 
 impl<'a> DemoRun<'a> {
-    pub(super) fn new(
+    pub(crate) fn new(
         harness: &'a TestHarness,
         name: MysqlClusterName,
         writer: Writer,
