@@ -80,7 +80,7 @@ pub enum AgentCommand {
     Resume,
     /// Start mysqld with a new UUID, so that it cannot reuse GTIDs that it lacks (fact 21).
     RenewUuid,
-    /// Start replication with acknowledgements disabled.
+    /// Start replication.
     StartReplication {
         /// The primary to replicate from.
         source: Ordinal,
@@ -88,6 +88,8 @@ pub enum AgentCommand {
         source_uuid: Uuid,
         /// Precondition: this set contains everything the replica has received.
         within: GtidSet,
+        /// Also enable acknowledgements, which saves the reconnection of `Admit`.
+        acknowledge: bool,
     },
     /// Enable semi-sync acknowledgements on a replica.
     Admit { source_uuid: Uuid },
@@ -97,6 +99,10 @@ pub enum AgentCommand {
     FenceSelf,
     /// Apply everything received.
     CatchUp,
+    /// End the client sessions that hold a lock for which the applier waits.
+    UnblockApplier,
+    /// Load the primary's working set into the buffer pool.
+    Warm { source: Ordinal, source_uuid: Uuid },
     /// Become a semi-sync source, without enabling client access yet.
     Promote {
         /// Precondition: `gtid_executed` contains this set.
@@ -126,6 +132,8 @@ pub enum AgentCommand {
         id: String,
         /// How long to wait for running transactions.
         wait_milliseconds: u64,
+        /// Precondition: this instance keeps up with the primary.
+        target: Option<Ordinal>,
     },
     /// Stop mysqld: cleanly if no commit is waiting, otherwise with SIGKILL.
     Stop,
@@ -188,6 +196,8 @@ impl AgentCommand {
             AgentCommand::Fence => "Fence",
             AgentCommand::FenceSelf => "FenceSelf",
             AgentCommand::CatchUp => "CatchUp",
+            AgentCommand::UnblockApplier => "UnblockApplier",
+            AgentCommand::Warm { .. } => "Warm",
             AgentCommand::Promote { .. } => "Promote",
             AgentCommand::SemiSync { .. } => "SemiSync",
             AgentCommand::Open { .. } => "Open",

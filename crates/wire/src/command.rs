@@ -90,13 +90,15 @@ pub enum Command {
     /// server_uuid and keeps its data. Used when a server lacks GTIDs issued under its old UUID
     /// (fact 21). Rejected while mysqld runs.
     RenewUuid,
-    /// Replicate from `source` with semi-sync disabled. Changing the source preserves relay logs
-    /// (fact 11).
+    /// Replicate from `source`. Changing the source preserves relay logs (fact 11).
     Follow {
         /// The primary.
         source: MysqlEndpoint,
         /// The command is rejected unless this contains all executed and received GTIDs.
         within: GtidSet,
+        /// Connect with semi-sync enabled, as after [`Self::Admit`]. Older agents ignore this.
+        #[serde(default)]
+        acknowledge: bool,
     },
     /// Enable semi-sync on the replica and restart its receiver thread. The HA record must already
     /// list it as a semi-sync replica.
@@ -113,6 +115,13 @@ pub enum Command {
     /// Apply all received transactions, killing non-system sessions if the applier stalls. Returns
     /// `Started`.
     CatchUp,
+    /// End the client sessions that hold a lock for which the applier waits.
+    UnblockApplier,
+    /// Load the working set of `source` into the buffer pool, in the background.
+    Warm {
+        /// The primary.
+        source: MysqlEndpoint,
+    },
     /// Become a source: require `until` to be executed, kill the coordinator thread, run RESET
     /// REPLICA ALL and configure semi-sync for `k` (off if 0). The server stays read-only and
     /// offline.
@@ -150,6 +159,10 @@ pub enum Command {
         id: String,
         /// Timeout for running transactions to finish.
         wait_milliseconds: u64,
+        /// The instance to be promoted. The command is rejected before it affects clients if that
+        /// instance does not keep up. Older agents ignore this.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        target: Option<String>,
     },
     /// SIGKILL mysqld and leave it stopped.
     Kill,

@@ -46,7 +46,7 @@ pub use state::{
     AgentState, AutonomousStatus, BinlogFileSummary, BinlogPosition, DataDirState, DiskUsage,
     FsyncLatency, JobKind, JobProgress, MysqldExit, MysqldState, PersistedTopology, ReceiverState,
     RelayLogDurability, ReplicationStatus, RollbackMarker, RollbackMethod, SemiSyncSource,
-    ServerState, SettingDrift, VolumeState, WatchFrame,
+    ServerState, SettingDrift, VolumeState, Warmup, WatchFrame,
 };
 
 pub use config_validation::{ConfigValidationRequest, ConfigValidationResponse, ImageCheckResult};

@@ -55,6 +55,13 @@ pub struct AgentState {
     /// SIGTERM was received: the Pod is being deleted.
     #[serde(default)]
     pub terminating: bool,
+    /// A terminating primary will wait more than 10 s longer for a switchover.
+    #[serde(default)]
+    pub keeps_serving: bool,
+    /// Durable proof that the last shutdown confirmed no waiting commit: before it, mysqld was
+    /// read-only and offline with this `gtid_executed`, and no commit waited.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub orderly_stop: Option<GtidSet>,
     /// The running background job.
     #[serde(default)]
     pub job: Option<JobProgress>,
@@ -241,6 +248,7 @@ pub struct MysqldExit {
 
 /// The state of a running server, from system variables, SHOW STATUS and SHOW REPLICA STATUS.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct ServerState {
     /// The highest revision when this poll *started*. If `as_of.version >= v`, the state was read
     /// after the command of version v ran.
@@ -285,6 +293,12 @@ pub struct ServerState {
     /// The application account was created or updated from the mounted Secret.
     #[serde(default)]
     pub app_ready: bool,
+    /// A clone is being read from this server, for an instance, a backup or a standby.
+    #[serde(default)]
+    pub donating: bool,
+    /// The progress of [`crate::Command::Warm`]; `None` if the agent does not support it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warmup: Option<Warmup>,
     /// Peers whose replication accounts are unlocked. All others were locked and disconnected
     /// for the entire poll. `None` if unknown or changing.
     #[serde(default, rename = "open_to")]
@@ -313,6 +327,18 @@ impl ServerState {
     pub fn is_replica(&self) -> bool {
         self.replication.is_some() && self.read_only
     }
+}
+
+/// The progress of loading the primary's working set into the buffer pool.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Warmup {
+    /// Not requested since mysqld started.
+    #[default]
+    Pending,
+    /// In progress. The agent limits its duration.
+    Running,
+    /// Ended, with any result.
+    Done,
 }
 
 /// An ordered position in one server's binlog.
@@ -391,6 +417,9 @@ pub struct ReplicationStatus {
     /// The lock that a lagging applier is waiting for, as reported by the server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applier_waits: Option<String>,
+    /// Client sessions are queued behind the applier's lock request.
+    #[serde(default)]
+    pub blocks_readers: bool,
     /// The receiver is waiting because the relay logs reached `relay_log_space_limit`.
     #[serde(default)]
     pub relay_log_full: bool,

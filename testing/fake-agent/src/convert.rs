@@ -11,7 +11,7 @@ use katazuke_core::AgentCommand;
 use katazuke_core::autonomous::StoredTopology;
 use katazuke_core::observed::{
     Agent, BinlogCoordinates, ClientAccess, Mysqld, ReceiverState, RelayLogDurability, Replication,
-    RollbackMethod, Server, StoredRecord, Volume,
+    RollbackMethod, Server, StoredRecord, Volume, Warmup,
 };
 use katazuke_core::record::{DurabilityLevel, Epoch, Member, Ordinal, Version};
 use sim::{CommandReply, ExternalCommand};
@@ -50,6 +50,8 @@ pub fn state(speaker: StateSource, agent: &Agent) -> AgentState {
         volume: volume(agent),
         mysqld: mysqld(agent, &cluster),
         terminating: agent.terminating,
+        keeps_serving: agent.keeps_serving,
+        orderly_stop: agent.orderly_stop.clone(),
         job: agent.job.as_ref().map(|running| job(&running.description)),
         job_failure: agent.job_failure.clone(),
         disk: wire::DiskUsage::default(),
@@ -232,6 +234,12 @@ fn server(agent: &Agent, server: &Server, cluster: &str) -> wire::ServerState {
         clients: 0,
         no_op_gtids: agent.no_op_gtids.clone(),
         app_ready: server.app_ready,
+        donating: server.donating,
+        warmup: server.warmup.map(|warmup| match warmup {
+            Warmup::Pending => wire::Warmup::Pending,
+            Warmup::Running => wire::Warmup::Running,
+            Warmup::Done => wire::Warmup::Done,
+        }),
         source: None,
     }
 }
@@ -253,6 +261,7 @@ fn replication(replication: &Replication) -> wire::ReplicationStatus {
         lag_seconds: replication.lag_seconds,
         applier_waits: replication.applier_lock_wait.clone(),
         relay_log_full: replication.relay_log_full,
+        blocks_readers: replication.blocks_readers,
         receiver_error: replication.receiver_error.clone().map(|error| error.text),
         applier_error: replication.applier_error.clone().map(|error| error.text),
     }
@@ -339,10 +348,15 @@ pub fn agent_command(act: &Command) -> AgentCommand {
         },
         Command::Boot => AgentCommand::Boot,
         Command::Resume => AgentCommand::Resume,
-        Command::Follow { source, within } => AgentCommand::StartReplication {
+        Command::Follow {
+            source,
+            within,
+            acknowledge,
+        } => AgentCommand::StartReplication {
             source: ordinal(&source.instance),
             source_uuid: source.uuid,
             within: within.clone(),
+            acknowledge: *acknowledge,
         },
         Command::Admit { source } => AgentCommand::Admit {
             source_uuid: *source,
@@ -350,6 +364,11 @@ pub fn agent_command(act: &Command) -> AgentCommand {
         Command::Fence => AgentCommand::Fence,
         Command::FenceSelf => AgentCommand::FenceSelf,
         Command::CatchUp => AgentCommand::CatchUp,
+        Command::UnblockApplier => AgentCommand::UnblockApplier,
+        Command::Warm { source } => AgentCommand::Warm {
+            source: ordinal(&source.instance),
+            source_uuid: source.uuid,
+        },
         Command::Promote { until, k } => AgentCommand::Promote {
             until: until.clone(),
             k: *k,
@@ -369,9 +388,11 @@ pub fn agent_command(act: &Command) -> AgentCommand {
         Command::Freeze {
             id,
             wait_milliseconds,
+            target,
         } => AgentCommand::Freeze {
             id: id.clone(),
             wait_milliseconds: *wait_milliseconds,
+            target: target.as_ref().map(|instance| ordinal(instance)),
         },
         Command::Stop => AgentCommand::Stop,
         Command::Trim { epoch, kept } => AgentCommand::TruncateBinlog {

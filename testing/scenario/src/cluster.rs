@@ -68,6 +68,9 @@ pub(crate) fn parse_waits(tokens: &Tokens) -> Result<WaitDurations> {
         frozen_milliseconds: tokens.milliseconds("frozen")?.unwrap_or(0),
         freeze_failed_milliseconds: tokens.instance_durations("unfrozen")?,
         stale_endpoint_milliseconds: tokens.instance_durations("left")?,
+        overtaken_milliseconds: tokens.milliseconds("overtaken")?.unwrap_or(0),
+        caught_up_milliseconds: tokens.milliseconds("caught-up")?,
+        earlier_gtids: tokens.gtids("earlier")?,
     })
 }
 

@@ -432,6 +432,8 @@ fn parse_agent(tokens: &Tokens, record: &Record) -> Result<Agent> {
         mysqld,
         no_op_gtids: tokens.gtids("no-op")?,
         terminating: tokens.has("terminating"),
+        keeps_serving: tokens.has("keeps-serving"),
+        orderly_stop: tokens.get("orderly-stop").map(parse_gtids).transpose()?,
         job: tokens.get("job").map(Job::parse),
         job_failure: tokens.get("job-failure").map(str::to_owned),
         unchanged_milliseconds: tokens.milliseconds("settled")?.unwrap_or(60_000),

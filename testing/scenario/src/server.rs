@@ -6,7 +6,7 @@ use crate::tokens::{Result, Tokens};
 use crate::{parse_ordinal, parse_uuid};
 use katazuke_core::observed::{
     BinlogCoordinates, ClientAccess, ReceiverState, RelayLogDurability, Replication,
-    ReplicationError, Server, SettingDrift,
+    ReplicationError, Server, SettingDrift, Warmup,
 };
 use katazuke_core::record::{DurabilityLevel, Ordinal, Version};
 
@@ -51,9 +51,22 @@ pub(crate) fn parse_server(
             .map(str::to_owned)
             .collect(),
         app_ready: !tokens.has("no-app"),
+        donating: tokens.has("donating"),
+        warmup: tokens.get("warmup").map(parse_warmup).transpose()?,
         unlocked_accounts: parse_unlocked_accounts(tokens)?,
         source: crate::source::parse_link(tokens)?,
     })
+}
+
+fn parse_warmup(text: &str) -> Result<Warmup> {
+    match text {
+        "pending" => Ok(Warmup::Pending),
+        "running" => Ok(Warmup::Running),
+        "done" => Ok(Warmup::Done),
+        _ => Err(format!(
+            "invalid warmup={text}: expected pending, running or done"
+        )),
+    }
 }
 
 fn parse_relay_log(tokens: &Tokens, level: DurabilityLevel) -> Result<RelayLogDurability> {
@@ -127,6 +140,7 @@ fn parse_replication(tokens: &Tokens, from: &str) -> Result<Replication> {
             .transpose()
             .map_err(|_| "invalid number in lag=")?,
         relay_log_full: tokens.has("relay-log-full"),
+        blocks_readers: tokens.has("blocks-readers"),
         applier_lock_wait: tokens.get("applier-waits").map(str::to_owned),
         receiver_error: tokens.get("receiver-error").map(ReplicationError::parse),
         applier_error: tokens.get("applier-error").map(ReplicationError::parse),

@@ -273,11 +273,14 @@ impl Simulation {
             }
             AgentCommand::Discard { epoch: _, kept } => self.discard(id, kept),
             AgentCommand::Fence => self.fence(pending),
-            AgentCommand::DropArchive { .. } => Outcome::Done,
+            AgentCommand::DropArchive { .. }
+            | AgentCommand::UnblockApplier
+            | AgentCommand::Warm { .. } => Outcome::Done,
             AgentCommand::StartReplication {
                 source,
                 source_uuid,
                 within,
+                ..
             } => self.run_sql(pending, |sim| {
                 sim.start_replication(id, *source, *source_uuid, within)
             }),

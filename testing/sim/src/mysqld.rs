@@ -355,6 +355,8 @@ pub(crate) fn query_variables(server: &Server, data: &DataDir, as_of: Version) -
         filtered: None,
         external_replica_accounts: Vec::new(),
         app_ready: server.app_ready,
+        donating: false,
+        warmup: None,
         source: server.source.clone(),
         unlocked_accounts: Some(server.peers.clone()),
     }
@@ -372,6 +374,7 @@ pub(crate) fn query_replica_status(state: &mut ObservedServer, server: &Server, 
         semi_sync_active: server.acks_active,
         lag_seconds: Some(server.lag_seconds),
         relay_log_full: false,
+        blocks_readers: false,
         applier_lock_wait: None,
         receiver_error: server
             .receiver_error

@@ -38,6 +38,8 @@ impl Simulation {
             },
             no_op_gtids: self.proven_no_op_gtids(id),
             terminating: process.terminating,
+            keeps_serving: false,
+            orderly_stop: None,
             // The real agent truncates within the command, without a job.
             job: (process.job.as_ref())
                 .filter(|job| job.name != "Trim")

@@ -13,7 +13,7 @@ use wire::{
 use super::{require_data, require_own_cluster};
 use crate::commands::{
     access, app_account, catch_up, clone, commit_empty, delete_archive, discard, durability, fence,
-    initialize, promote, replicate, require_stopped, shutdown, truncate_binlog, variables,
+    initialize, promote, replicate, require_stopped, shutdown, truncate_binlog, variables, warm,
 };
 use crate::error::{CommandError, failed_to};
 use crate::jobs::supervisor;
@@ -167,6 +167,8 @@ fn is_stopped_after(command: &Command, before: bool) -> bool {
         | Command::Fence
         | Command::FenceSelf
         | Command::CatchUp
+        | Command::UnblockApplier
+        | Command::Warm { .. }
         | Command::Promote { .. }
         | Command::SemiSync { .. }
         | Command::Open { .. }
@@ -204,6 +206,11 @@ async fn execute_command(
             fence::fence_self(&agent.record_store, &agent.mysqld_slot, request.revision).await
         }
         Command::CatchUp => catch_up::catch_up(agent).await,
+        Command::UnblockApplier => Err(CommandError::refused(
+            RejectionReason::Unknown,
+            "unsupported command",
+        )),
+        Command::Warm { source } => warm::start(agent, source),
         Command::Kill => Ok(shutdown::kill(&agent.mysqld_slot).await),
         Command::Stop => Ok(shutdown::stop(agent).await),
         Command::Trim { epoch, kept } => {
@@ -257,7 +264,7 @@ async fn execute_sql_command(
     peer_accounts::apply(context).await?;
     durability::apply(context).await?;
     match &request.command {
-        Command::Follow { source, within } => {
+        Command::Follow { source, within, .. } => {
             replicate::start_replication(context, source, within).await
         }
         Command::Admit { source } => replicate::enable_acknowledgements(context, *source).await,
@@ -284,6 +291,8 @@ async fn execute_sql_command(
         | Command::Fence
         | Command::FenceSelf
         | Command::CatchUp
+        | Command::UnblockApplier
+        | Command::Warm { .. }
         | Command::Kill
         | Command::Stop
         | Command::Trim { .. }
@@ -354,6 +363,8 @@ fn command_name(command: &Command) -> &'static str {
         Command::Fence => "Fence",
         Command::FenceSelf => "FenceSelf",
         Command::CatchUp => "CatchUp",
+        Command::UnblockApplier => "UnblockApplier",
+        Command::Warm { .. } => "Warm",
         Command::Promote { .. } => "Promote",
         Command::SemiSync { .. } => "SemiSync",
         Command::Open { .. } => "Open",

@@ -18,6 +18,7 @@ pub(crate) mod replicate;
 pub(crate) mod shutdown;
 pub(crate) mod truncate_binlog;
 pub(crate) mod variables;
+pub(crate) mod warm;
 
 use wire::{DataDirState, JobKind, MysqldState, VolumeState};
 

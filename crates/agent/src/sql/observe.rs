@@ -224,6 +224,8 @@ pub(crate) async fn observe(
         external_replica_accounts: Vec::new(),
         clients: 0,
         app_ready: false,
+        donating: false,
+        warmup: None,
         unlocked_peers: poll_start.unlocked_peers,
         source: None,
     };
@@ -308,6 +310,7 @@ fn parse_replica_status(
             .optional_column("Seconds_Behind_Source")
             .and_then(|seconds| seconds.parse().ok()),
         applier_waits: None,
+        blocks_readers: false,
         relay_log_full: row
             .optional_column("Replica_IO_State")
             .is_some_and(|state| state.contains("relay log space")),

@@ -90,6 +90,7 @@ impl MysqldSlot {
                     || server.source != runtime.source
                     || server.external_replica_accounts != runtime.locked_external_accounts
                     || server.clients != runtime.clients
+                    || server.warmup != Some(runtime.warmup)
                     || (server.app_ready && runtime.app.is_none())
             }
             MysqldState::Gated { .. } | MysqldState::Starting => true,
@@ -149,6 +150,7 @@ impl MysqldSlot {
             .filter(|open| runtime.peers.as_ref() == Some(open));
         runtime.applier_recovery.hide_transient_stop(&mut server);
         server.clients = runtime.clients;
+        server.warmup = Some(runtime.warmup);
         server.source.clone_from(&runtime.source);
         server.drift.clone_from(&runtime.drift);
         server

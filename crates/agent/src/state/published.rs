@@ -41,6 +41,8 @@ impl PublishedState {
             volume: VolumeState::Locked,
             mysqld: MysqldState::Gated { last_exit: None },
             terminating: false,
+            keeps_serving: false,
+            orderly_stop: None,
             job: None,
             job_failure: None,
             disk: DiskUsage::default(),

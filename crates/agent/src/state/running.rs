@@ -111,6 +111,7 @@ pub(crate) struct MysqldRuntimeState {
     pub(crate) local_account_digests: Vec<String>,
     pub(crate) connection_reserve: ConnectionReserve,
     pub(crate) clients: u32,
+    pub(crate) warmup: wire::Warmup,
     pub(crate) drift: Vec<wire::SettingDrift>,
     /// Accounts locked because an external replica used them to acknowledge commits.
     pub(crate) locked_external_accounts: Vec<String>,

@@ -151,7 +151,16 @@ async fn source_fence_survives_restart_until_lifted() {
         source.executed.union(&source.last_binlog_gtids)
     };
     let source = cluster.endpoint(0).await;
-    cluster.execute(2, Command::Follow { source, within }).await;
+    cluster
+        .execute(
+            2,
+            Command::Follow {
+                source,
+                within,
+                acknowledge: false,
+            },
+        )
+        .await;
     let replica = cluster
         .wait_for_server(2, "locked out", is_locked_out)
         .await;

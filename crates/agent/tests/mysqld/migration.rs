@@ -95,6 +95,7 @@ async fn freeze_removes_external_source() {
     let freeze = Command::Freeze {
         id: "s1".to_owned(),
         wait_milliseconds: 3000,
+        target: None,
     };
     let MysqldState::Running { server } = cluster.execute(0, freeze).await.mysqld else {
         panic!("frozen, not ended")

@@ -86,7 +86,16 @@ async fn no_ops_are_proven_across_restarts_and_reconciled() {
     let admit = Command::Admit {
         source: source.uuid,
     };
-    cluster.execute(1, Command::Follow { source, within }).await;
+    cluster
+        .execute(
+            1,
+            Command::Follow {
+                source,
+                within,
+                acknowledge: false,
+            },
+        )
+        .await;
     cluster.execute(1, admit).await;
     cluster
         .wait_for_server(0, "empty transactions", |server| {

@@ -35,7 +35,16 @@ async fn agent_retries_a_dropped_connection_before_mysql_does() {
     let primary = cluster.endpoint(0).await;
     let port = start_proxy(primary.port, 2).await;
     let source = MysqlEndpoint { port, ..primary };
-    cluster.execute(1, Command::Follow { source, within }).await;
+    cluster
+        .execute(
+            1,
+            Command::Follow {
+                source,
+                within,
+                acknowledge: false,
+            },
+        )
+        .await;
     let is_connected = |server: &ServerState| {
         let replication = server.replication.as_ref();
         replication.is_some_and(|it| it.receiver == ReceiverState::Yes)

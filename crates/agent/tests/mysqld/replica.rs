@@ -311,6 +311,7 @@ async fn restarting_applier_keeps_acks_enabled() {
     let act = Command::Follow {
         source: cluster.endpoint(0).await,
         within: gtid::GtidSet::default(),
+        acknowledge: false,
     };
     cluster.execute(1, act).await;
     let server = cluster
@@ -339,6 +340,7 @@ async fn primary_restart_resolves_account_statement_deadlock() {
     let follow = Command::Follow {
         source: cluster.endpoint(0).await,
         within: server.executed.union(&server.last_binlog_gtids),
+        acknowledge: false,
     };
     cluster.execute(1, follow).await;
     cluster

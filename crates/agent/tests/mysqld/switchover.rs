@@ -59,6 +59,7 @@ async fn switchover_moves_writes_and_demotes_old_primary() {
             Command::Freeze {
                 id: "s1".to_owned(),
                 wait_milliseconds: 3000,
+                target: None,
             },
         )
         .await;
@@ -112,6 +113,7 @@ async fn blocked_freeze_is_reverted_and_names_blocking_session() {
     let freeze = Command::Freeze {
         id: "s1".to_owned(),
         wait_milliseconds: 1000,
+        target: None,
     };
     let reply = cluster.send(0, freeze).await;
     let CommandOutcome::Refused {
@@ -153,6 +155,7 @@ async fn partially_completed_freeze_leaves_primary_writable() {
     let freeze = Command::Freeze {
         id: "s1".to_owned(),
         wait_milliseconds: 3000,
+        target: None,
     };
     let behind = async {
         wait_for_session_state(&mut hand, "Waiting for global read lock").await;

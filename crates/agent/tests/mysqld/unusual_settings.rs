@@ -43,6 +43,7 @@ async fn fencing_and_switchover_work_with_unusual_settings() {
     let freeze = Command::Freeze {
         id: "s1".to_owned(),
         wait_milliseconds: 3000,
+        target: None,
     };
     cluster.execute(0, freeze).await;
     cluster.increment_epoch();

@@ -81,8 +81,17 @@ fn format_command(command: &AgentCommand) -> String {
     let name = command.name();
     match command {
         AgentCommand::Clone { donor, .. } => format!("{name} donor={donor}"),
-        AgentCommand::StartReplication { source, within, .. } => {
-            format!("{name} source={source} within={}", format_gtids(within))
+        AgentCommand::StartReplication {
+            source,
+            within,
+            acknowledge,
+            ..
+        } => {
+            let acks = if *acknowledge { " acks" } else { "" };
+            format!(
+                "{name} source={source} within={}{acks}",
+                format_gtids(within)
+            )
         }
         AgentCommand::Admit { source_uuid } => {
             format!("{name} source={}", format_uuid(*source_uuid))

@@ -7,7 +7,7 @@ use super::print_snapshot::LineBuilder;
 use crate::observed::{
     BinlogCoordinates, BinlogSummary, ClientAccess, Comparison, DataDirState, ReceiverState,
     RelayLogDurability, Replication, RollbackMethod, Server, SourceLink, SourceState, StoredRecord,
-    Upstream,
+    Upstream, Warmup,
 };
 use crate::record::{DurabilityLevel, Ordinal, Version};
 
@@ -55,6 +55,8 @@ pub(super) fn write_server(
         line.value("outsider", account);
     }
     line.flag_if(!server.app_ready, "no-app");
+    line.flag_if(server.donating, "donating");
+    line.value_if("warmup", server.warmup.map(warmup_keyword));
     if let Some(link) = &server.source {
         write_source_link(line, link);
     }
@@ -66,6 +68,14 @@ pub(super) fn write_server(
             let unlocked: Vec<String> = unlocked.iter().map(ToString::to_string).collect();
             line.value("open-to", unlocked.join(","));
         }
+    }
+}
+
+fn warmup_keyword(warmup: Warmup) -> &'static str {
+    match warmup {
+        Warmup::Pending => "pending",
+        Warmup::Running => "running",
+        Warmup::Done => "done",
     }
 }
 
@@ -90,6 +100,7 @@ fn write_replication(line: &mut LineBuilder, replication: &Replication) {
     line.value_if("pos", format_position(replication.position));
     line.value_if("lag", replication.lag_seconds);
     line.flag_if(replication.relay_log_full, "relay-log-full");
+    line.flag_if(replication.blocks_readers, "blocks-readers");
     line.quoted("applier-waits", replication.applier_lock_wait.as_deref());
     line.quoted(
         "receiver-error",

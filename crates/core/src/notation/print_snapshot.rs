@@ -249,6 +249,9 @@ fn waits_line(waits: &WaitDurations) -> LineBuilder {
         frozen_milliseconds,
         freeze_failed_milliseconds,
         stale_endpoint_milliseconds,
+        overtaken_milliseconds,
+        caught_up_milliseconds,
+        earlier_gtids,
     } = waits;
     let mut line = LineBuilder::default();
     line.milliseconds("short", Some(*too_few_ackers_milliseconds), Some(0));
@@ -261,6 +264,9 @@ fn waits_line(waits: &WaitDurations) -> LineBuilder {
     line.milliseconds("frozen", Some(*frozen_milliseconds), Some(0));
     line.instance_durations("unfrozen", freeze_failed_milliseconds);
     line.instance_durations("left", stale_endpoint_milliseconds);
+    line.milliseconds("overtaken", Some(*overtaken_milliseconds), Some(0));
+    line.milliseconds("caught-up", *caught_up_milliseconds, None);
+    line.gtids("earlier", earlier_gtids);
     line
 }
 
@@ -397,6 +403,11 @@ fn write_agent(line: &mut LineBuilder, observed: &Observed, ordinal: Ordinal, ag
         line.value("not-strict", epoch);
     }
     line.flag_if(agent.terminating, "terminating");
+    line.flag_if(agent.keeps_serving, "keeps-serving");
+    line.value_if(
+        "orderly-stop",
+        agent.orderly_stop.as_ref().map(format_gtids),
+    );
     line.quoted("job", agent.job.as_ref().map(|job| &*job.description));
     line.quoted("job-failure", agent.job_failure.as_deref());
     line.milliseconds("settled", Some(agent.unchanged_milliseconds), Some(60_000));

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gtid::GtidSet;
+
 use super::SourceRequest;
 use crate::record::{DurabilityLevel, Ordinal};
 
@@ -28,6 +30,12 @@ pub struct WaitDurations {
     pub freeze_failed_milliseconds: BTreeMap<Ordinal, u64>,
     /// The time since the primary Service last routed to a former primary.
     pub stale_endpoint_milliseconds: BTreeMap<Ordinal, u64>,
+    /// A member is ready to take over from a primary that is still starting.
+    pub overtaken_milliseconds: u64,
+    /// The time since the last replica that was behind caught up, if that was recently.
+    pub caught_up_milliseconds: Option<u64>,
+    /// What the primary had committed long enough ago for a current replica to have it.
+    pub earlier_gtids: GtidSet,
 }
 
 /// The part of the spec that clustering depends on.

@@ -38,7 +38,7 @@ pub use parsed::{
 };
 pub use role::Role;
 pub use server::{
-    BinlogCoordinates, ClientAccess, ReceiverState, RelayLogDurability, Replication, Server,
+    BinlogCoordinates, ClientAccess, ReceiverState, RelayLogDurability, Replication, Server, Warmup,
 };
 pub use source::{Comparison, SourceLink, SourceRequest, SourceState, Upstream};
 pub use stored_record::StoredRecord;
@@ -208,6 +208,10 @@ pub struct Agent {
     pub no_op_gtids: GtidSet,
     /// The agent has received SIGTERM.
     pub terminating: bool,
+    /// A terminating primary has time left to wait for a target that is current.
+    pub keeps_serving: bool,
+    /// The GTIDs with which mysqld was shut down, if it is proven that no commit was waiting.
+    pub orderly_stop: Option<GtidSet>,
     pub job: Option<Job>,
     /// The error of the last background job.
     pub job_failure: Option<String>,

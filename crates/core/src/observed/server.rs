@@ -10,6 +10,7 @@ use crate::record::{Ordinal, Version};
 
 /// The state of a running server.
 #[derive(Debug, Clone, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Server {
     /// The agent's highest record version when this state was read.
     pub as_of_version: Version,
@@ -40,12 +41,24 @@ pub struct Server {
     pub external_replica_accounts: Vec<String>,
     /// The application's account exists.
     pub app_ready: bool,
+    /// A clone is being read from this server.
+    pub donating: bool,
+    /// `None` if the agent cannot warm the buffer pool.
+    pub warmup: Option<Warmup>,
     /// The instances whose replication accounts are unlocked, if known. Confirmed before the other
     /// fields were read: all other instances are locked out and disconnected.
     pub unlocked_accounts: Option<BTreeSet<Ordinal>>,
     /// Set on an open standby primary. Its access is `Writes`, but only the source's transactions
     /// are written.
     pub source: Option<SourceLink>,
+}
+
+/// The progress of loading the primary's working set into the buffer pool.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Warmup {
+    Pending,
+    Running,
+    Done,
 }
 
 /// The access that a server grants to clients.
@@ -113,6 +126,8 @@ pub struct Replication {
     pub relay_log_full: bool,
     /// The thread state of a lagging applier that is waiting for a lock.
     pub applier_lock_wait: Option<String>,
+    /// Client sessions are queued behind the applier's lock request.
+    pub blocks_readers: bool,
     pub receiver_error: Option<ReplicationError>,
     pub applier_error: Option<ReplicationError>,
 }

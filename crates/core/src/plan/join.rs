@@ -152,6 +152,7 @@ fn plan_replica(
                 source: primary.ordinal,
                 source_uuid: primary.uuid,
                 within: allowed_gtids(observed, server),
+                acknowledge: false,
             };
             steps.send(observed, ordinal, command);
         }

@@ -129,6 +129,7 @@ fn fail_over_if_lost(observed: &Observed) -> Option<Record> {
 fn freeze_command(observed: &Observed, transition: &Transition) -> AgentCommand {
     AgentCommand::Freeze {
         id: transition.id.clone(),
+        target: transition.to,
         wait_milliseconds: if is_primary_terminating(observed) {
             URGENT_FREEZE_MILLISECONDS
         } else {

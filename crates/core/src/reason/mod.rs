@@ -7,6 +7,7 @@ mod adoption;
 mod annotation;
 mod autonomous;
 mod cluster;
+mod disruption;
 mod failover;
 mod instance;
 mod primary;
@@ -26,6 +27,7 @@ pub use cluster::{
     ConditionDetail, ExternalChange, LifecycleReason, OpeningReason, PendingChange,
     PodDeletionCause, ServingReason,
 };
+pub use disruption::DisruptionBlocker;
 pub use failover::{
     AckerEvidence, DataLossReason, DemotionCause, FailoverBlocker, FailoverReason, FencingGap,
     PromotionBlocker, VerificationGap,
@@ -65,6 +67,7 @@ reasons! {
     AnnotationProblem(AnnotationProblem),
     ApprovalOffer(ApprovalOffer),
     DataLoss(DataLossReason),
+    Disruption(DisruptionBlocker),
     ExternalChange(ExternalChange),
     FailoverBlocker(FailoverBlocker),
     Failover(FailoverReason),

@@ -4,6 +4,7 @@
 pub(crate) mod binlog_truncation;
 pub(crate) mod classified;
 pub(crate) mod data_loss;
+pub mod disruption;
 pub(crate) mod durability;
 pub mod election;
 pub(crate) mod membership;

@@ -23,15 +23,23 @@ pub(crate) fn outdated_pods(observed: &Observed) -> impl Iterator<Item = (Ordina
     })
 }
 
-pub(crate) fn other_replicas_healthy(observed: &Classified<'_>, except: Ordinal) -> bool {
+/// The desired instances other than the primary and `except`.
+pub(crate) fn other_replicas(
+    observed: &Observed,
+    except: Ordinal,
+) -> impl Iterator<Item = Ordinal> {
     let primary = observed.record.primary_ordinal();
     (0..observed.spec.replicas)
         .map(Ordinal)
-        .filter(|ordinal| *ordinal != except && Some(*ordinal) != primary)
-        .all(|ordinal| {
-            is_pod_stable(observed, ordinal)
-                && *observed.replica_state(ordinal) == ReplicaState::Acker
-        })
+        .filter(move |ordinal| *ordinal != except && Some(*ordinal) != primary)
+}
+
+pub(crate) fn is_healthy_replica(observed: &Classified<'_>, ordinal: Ordinal) -> bool {
+    is_pod_stable(observed, ordinal) && *observed.replica_state(ordinal) == ReplicaState::Acker
+}
+
+pub(crate) fn other_replicas_healthy(observed: &Classified<'_>, except: Ordinal) -> bool {
+    other_replicas(observed, except).all(|ordinal| is_healthy_replica(observed, ordinal))
         && observed.record.transition.is_none()
 }
 

@@ -9,6 +9,7 @@ use super::{
     timed_conditions,
 };
 use crate::observed::{Observed, Seen};
+use crate::replication::disruption::CALM_MILLISECONDS;
 use crate::replication::membership::REMOVAL_TIMEOUT_MILLISECONDS;
 use crate::replication::replica_state::{
     COMPARISON_DELAY_MILLISECONDS, RESTART_AFTER_MILLISECONDS,
@@ -24,9 +25,10 @@ pub const UNRESPONSIVE_THRESHOLD_MILLISECONDS: u64 = 1_000;
 const SAMPLE_INTERVAL_MILLISECONDS: u64 = 250;
 
 /// Every fixed timeout that a decision compares a timer with.
-const TIMEOUTS: [u64; 17] = [
+const TIMEOUTS: [u64; 18] = [
     APPLIER_RETRY_END_MILLISECONDS,
     APPLIER_RETRY_MILLISECONDS,
+    CALM_MILLISECONDS,
     CATCH_UP_TIMEOUT_MILLISECONDS,
     COMPARISON_DELAY_MILLISECONDS,
     CONTINUE_AFTER_MILLISECONDS,
@@ -89,6 +91,7 @@ fn wait_timers(observed: &Observed, conditions: &TimedConditions) -> Vec<u64> {
     }
     timers.extend(waits.freeze_failed_milliseconds.values());
     timers.extend(waits.stale_endpoint_milliseconds.values());
+    timers.extend(waits.caught_up_milliseconds);
     timers
 }
 

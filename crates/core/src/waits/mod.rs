@@ -2,6 +2,7 @@
 //! leader resets the timers, which only lengthens a wait or causes an extra retry.
 
 mod deadline;
+mod progress;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,6 +19,7 @@ use crate::replication::switchover::freeze::{is_primary_frozen, primary_with_fai
 use crate::situation::degraded_reasons::is_acker_lagging;
 use crate::storage::disk_space::DiskSpace;
 use crate::storage::fsync_latency::is_volume_slow;
+use progress::ProgressHistory;
 
 pub use deadline::{UNRESPONSIVE_THRESHOLD_MILLISECONDS, next_timeout_milliseconds};
 
@@ -100,6 +102,8 @@ pub struct WaitTimers {
     freeze_failed: BTreeMap<Ordinal, u64>,
     /// The last time at which the Service routed to each former primary.
     stale_endpoints: BTreeMap<Ordinal, u64>,
+    overtaken: Option<u64>,
+    progress: ProgressHistory,
 }
 
 impl WaitTimers {
@@ -118,6 +122,7 @@ impl WaitTimers {
             freeze_failed,
             stale_endpoints,
         } = timed_conditions(observed);
+        self.progress.update(observed, now);
         self.too_few_ackers = too_few_ackers.then(|| self.too_few_ackers.unwrap_or(now));
         self.unwritable = unwritable.then(|| self.unwritable.unwrap_or(now));
         self.disk_full = disk_full.then(|| self.disk_full.unwrap_or(now));
@@ -174,6 +179,9 @@ impl WaitTimers {
             frozen_milliseconds: self.frozen.map_or(0, until_now),
             freeze_failed_milliseconds: all(&self.freeze_failed),
             stale_endpoint_milliseconds: all(&self.stale_endpoints),
+            overtaken_milliseconds: self.overtaken.map_or(0, until_now),
+            caught_up_milliseconds: self.progress.caught_up_milliseconds(now_milliseconds),
+            earlier_gtids: self.progress.earlier_gtids(now_milliseconds),
         }
     }
 }

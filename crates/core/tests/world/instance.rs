@@ -108,6 +108,8 @@ pub(super) fn start_mysqld(agent: &mut Agent) {
         filtered: None,
         external_replica_accounts: Vec::new(),
         app_ready: false,
+        donating: false,
+        warmup: None,
         source: None,
         unlocked_accounts: None,
     });
@@ -199,6 +201,7 @@ fn run_server_command(server: &mut Server, command: AgentCommand) {
                 semi_sync_active: false,
                 lag_seconds: Some(0),
                 relay_log_full: false,
+                blocks_readers: false,
                 applier_lock_wait: None,
                 receiver_error: None,
                 applier_error: None,

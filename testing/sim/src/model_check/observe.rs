@@ -117,6 +117,8 @@ impl ModelState {
                 None => gated(),
             },
             terminating: false,
+            keeps_serving: false,
+            orderly_stop: None,
             disk_space: DiskSpace::Sufficient,
             fsync_latency: None,
             archives: Vec::new(),
@@ -178,6 +180,7 @@ impl ModelState {
                 semi_sync_active: server.active,
                 lag_seconds: Some(0),
                 relay_log_full: false,
+                blocks_readers: false,
                 applier_lock_wait: None,
                 receiver_error: None,
                 applier_error: None,
@@ -186,6 +189,8 @@ impl ModelState {
             filtered: None,
             external_replica_accounts: Vec::new(),
             app_ready: true,
+            donating: false,
+            warmup: None,
             source: None,
             unlocked_accounts: Some(
                 (0..NODE_COUNT)

@@ -403,6 +403,7 @@ async fn settings_fault_is_reported_and_ends_when_reverted() {
     let freeze = Command::Freeze {
         id: "closed-again".to_owned(),
         wait_milliseconds: 1000,
+        target: None,
     };
     cluster.execute(1, freeze).await;
     let deadline = Instant::now() + WAIT_TIMEOUT;

@@ -470,6 +470,7 @@ async fn sessions_resume_on_the_old_primary_after_an_aborted_switchover() {
     let freeze = Command::Freeze {
         id: "blocked".to_owned(),
         wait_milliseconds: 1000,
+        target: None,
     };
     let outcome = cluster.send(0, freeze).await.outcome;
     let is_refused = matches!(outcome, CommandOutcome::Refused { .. });

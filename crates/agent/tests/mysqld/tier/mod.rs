@@ -183,6 +183,7 @@ impl Cluster {
         let act = Command::Follow {
             source: self.endpoint(source).await,
             within,
+            acknowledge: false,
         };
         self.execute(ordinal, act).await;
         self.wait_for_server(ordinal, "receiver attached", |server| {

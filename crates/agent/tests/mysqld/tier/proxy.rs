@@ -161,6 +161,7 @@ impl Cluster {
         let freeze = Command::Freeze {
             id: format!("s{}", self.record_version().epoch),
             wait_milliseconds: 3000,
+            target: None,
         };
         let begun = Instant::now();
         self.execute(primary, freeze).await;

@@ -86,6 +86,7 @@ async fn events_do_not_run_on_a_read_only_instance() {
     let freeze = Command::Freeze {
         id: "s1".to_owned(),
         wait_milliseconds: 3000,
+        target: None,
     };
     cluster.execute(0, freeze).await;
     let frozen = cluster.query_server(0).await.executed;

@@ -74,6 +74,7 @@ async fn switch_over(cluster: &Cluster, old: usize, new: usize) {
     let freeze = Command::Freeze {
         id: "s1".to_owned(),
         wait_milliseconds: 3000,
+        target: None,
     };
     cluster.execute(old, freeze).await;
     wait_for_replica(cluster, new, old).await;

@@ -235,7 +235,7 @@ fn lag_max(observed: &Observed) -> u64 {
 }
 
 /// The primary's Pod is being deleted.
-fn is_primary_pod_deleted(observed: &Observed) -> bool {
+pub(crate) fn is_primary_pod_deleted(observed: &Observed) -> bool {
     let Some(primary) = observed.record.primary_ordinal() else {
         return false;
     };

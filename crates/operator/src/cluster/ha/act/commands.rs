@@ -125,9 +125,11 @@ fn to_wire_command(cluster: &ClusterIdentity<'_>, command: &AgentCommand) -> Com
             source,
             source_uuid,
             within,
+            acknowledge,
         } => Command::Follow {
             source: mysql_endpoint(cluster, *source, *source_uuid),
             within: within.clone(),
+            acknowledge: *acknowledge,
         },
         AgentCommand::Admit { source_uuid } => Command::Admit {
             source: *source_uuid,
@@ -135,6 +137,13 @@ fn to_wire_command(cluster: &ClusterIdentity<'_>, command: &AgentCommand) -> Com
         AgentCommand::Fence => Command::Fence,
         AgentCommand::FenceSelf => Command::FenceSelf,
         AgentCommand::CatchUp => Command::CatchUp,
+        AgentCommand::UnblockApplier => Command::UnblockApplier,
+        AgentCommand::Warm {
+            source,
+            source_uuid,
+        } => Command::Warm {
+            source: mysql_endpoint(cluster, *source, *source_uuid),
+        },
         AgentCommand::Promote { until, k } => Command::Promote {
             until: until.clone(),
             k: *k,
@@ -147,9 +156,11 @@ fn to_wire_command(cluster: &ClusterIdentity<'_>, command: &AgentCommand) -> Com
         AgentCommand::Freeze {
             id,
             wait_milliseconds,
+            target,
         } => Command::Freeze {
             id: id.clone(),
             wait_milliseconds: *wait_milliseconds,
+            target: target.map(|ordinal| instance_and_host_name(cluster, ordinal).0),
         },
         AgentCommand::RenewUuid => Command::RenewUuid,
         AgentCommand::Stop => Command::Stop,

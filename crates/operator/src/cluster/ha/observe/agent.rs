@@ -5,7 +5,7 @@ use k8s_openapi::jiff::Timestamp;
 use katazuke_core::observed::{
     Agent, BinlogCoordinates, BinlogSummary, ClientAccess, DataDirState, Job, Mysqld,
     ReceiverState, RelayLogDurability, Replication, ReplicationError, RollbackArchive,
-    RollbackMarker, RollbackMethod, Server, SettingDrift, Volume,
+    RollbackMarker, RollbackMethod, Server, SettingDrift, Volume, Warmup,
 };
 use katazuke_core::storage::disk_space::DiskSpace;
 use katazuke_core::storage::fsync_latency::FsyncLatency;
@@ -37,6 +37,8 @@ pub(super) fn convert_agent_state(
         mysqld: convert_mysqld(cluster, &state.mysqld),
         no_op_gtids: no_op_gtids(state),
         terminating: state.terminating,
+        keeps_serving: state.keeps_serving,
+        orderly_stop: state.orderly_stop.clone(),
         // Progress changes constantly, so it is only exposed in the agent's metrics.
         job: state
             .job
@@ -194,6 +196,12 @@ fn convert_server(cluster: &str, server: &wire::ServerState) -> Server {
         filtered: server.filtered.clone(),
         external_replica_accounts: server.external_replica_accounts.clone(),
         app_ready: server.app_ready,
+        donating: server.donating,
+        warmup: server.warmup.map(|warmup| match warmup {
+            wire::Warmup::Pending => Warmup::Pending,
+            wire::Warmup::Running => Warmup::Running,
+            wire::Warmup::Done => Warmup::Done,
+        }),
         source: server.source.as_ref().map(standby::convert_link),
         unlocked_accounts: server.unlocked_peers.as_ref().map(|open| {
             // Ignore names outside this cluster. Names from an older volume generation still count,
@@ -221,6 +229,7 @@ fn convert_replication(replication: &wire::ReplicationStatus) -> Replication {
         lag_seconds: replication.lag_seconds,
         applier_lock_wait: replication.applier_waits.clone(),
         relay_log_full: replication.relay_log_full,
+        blocks_readers: replication.blocks_readers,
         receiver_error: replication
             .receiver_error
             .as_deref()

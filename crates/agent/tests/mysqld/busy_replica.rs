@@ -1,0 +1,1 @@
+//! Replicas with long statements, lock waits and large logs.

@@ -1,0 +1,1 @@
+//! Switchovers and shutdowns during long statements.

@@ -1,0 +1,1 @@
+//! Warming the buffer pool before a switchover.

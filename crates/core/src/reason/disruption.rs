@@ -1,0 +1,26 @@
+//! Reasons why planned work waits.
+
+use crate::record::Ordinal;
+
+/// Why an instance may not be disrupted now.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DisruptionBlocker {
+    CopyRecipient(Ordinal),
+    CopyDonor(Ordinal),
+    TopologyChange,
+    Unavailable(Ordinal),
+    ReceiveBacklog(Vec<Ordinal>),
+    ApplyBacklog(Vec<Ordinal>),
+}
+
+impl DisruptionBlocker {
+    /// The stable reason in the status and in metrics.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::CopyRecipient(_) | Self::CopyDonor(_) => "CopyInProgress",
+            Self::TopologyChange => "TopologyChanging",
+            Self::Unavailable(_) => "InstanceUnavailable",
+            Self::ReceiveBacklog(_) | Self::ApplyBacklog(_) => "ReplicaBehind",
+        }
+    }
+}
