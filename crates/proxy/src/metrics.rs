@@ -105,3 +105,14 @@ impl Metrics {
         text
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn metrics_match_baseline() {
+        let current = compat::describe::metrics(&Metrics::new().encode());
+        compat::assert_lines("metrics/proxy.txt", current);
+    }
+}

@@ -226,10 +226,20 @@ fn installation_steps() -> Vec<Step> {
     ]
 }
 
-fn upgrade_steps() -> [Step; 2] {
+/// One step per release, because each needs a new local cluster.
+fn upgrade_steps() -> [Step; 3] {
     [
         step("from 791a27b", 60, e2e(&["upgrade::"], 1)),
-        step("from 731683b0", 60, e2e(&["upgrade_backups::"], 1)),
+        step(
+            "from 731683b0",
+            60,
+            e2e(&["upgrade_backups::from_731683b0"], 1),
+        ),
+        step(
+            "from 6e7e8822",
+            60,
+            e2e(&["upgrade_backups::from_6e7e8822"], 1),
+        ),
     ]
 }
 
@@ -277,7 +287,15 @@ mod tests {
         assert!(!titles(&[], Scope::Quick).contains(&"from 791a27b"));
         assert!(titles(&[], Scope::Full).contains(&"from 791a27b"));
         let named = titles(&[Tier::Upgrade], Scope::Quick);
-        assert_eq!(named, ["build programs", "from 791a27b", "from 731683b0"]);
+        assert_eq!(
+            named,
+            [
+                "build programs",
+                "from 791a27b",
+                "from 731683b0",
+                "from 6e7e8822"
+            ]
+        );
     }
 
     #[test]
@@ -290,10 +308,10 @@ mod tests {
     #[test]
     fn a_full_run_includes_every_test_that_plain_cargo_test_omits() {
         let steps = plan(&[], Scope::Full);
-        let is_run = |target: &str, filter: &str| {
+        let is_run = |target: &str, name: &str| {
             steps.iter().any(|(_, step)| {
                 matches!(step.action, Action::Tests(tests) if tests.target == target
-                    && (tests.filters.is_empty() || tests.filters.contains(&filter)))
+                    && (tests.filters.is_empty() || tests.filters.iter().any(|it| name.starts_with(it))))
             })
         };
         let metadata = cargo_metadata::MetadataCommand::new().no_deps().exec();
@@ -306,7 +324,19 @@ mod tests {
             assert!(!root.contains("fn "), "no tier runs {}", target.name);
             for module in root.lines().filter_map(|line| line.strip_prefix("mod ")) {
                 let filter = module.replace(';', "::");
-                assert!(is_run(&target.name, &filter), "no tier runs {filter}");
+                if is_run(&target.name, &filter) {
+                    continue;
+                }
+                // Otherwise, each test of the module must be selected by its name.
+                let file = target.src_path.with_file_name(module.replace(';', ".rs"));
+                let source = std::fs::read_to_string(file).unwrap_or_default();
+                let tests: Vec<&str> = source.split("test]\n").skip(1).collect();
+                let is_selected =
+                    |test: &&str| is_run(&target.name, &test.replacen("fn ", &filter, 1));
+                assert!(
+                    !tests.is_empty() && tests.iter().all(is_selected),
+                    "no tier runs all of {filter}"
+                );
             }
         }
     }

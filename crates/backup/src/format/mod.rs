@@ -163,4 +163,10 @@ pub(crate) mod tests {
         let name = ClusterName::parse("db/shop/5b1f").unwrap();
         assert_eq!(name.directory(), "v1/db/shop/5b1f");
     }
+
+    #[test]
+    fn documents_match_baseline() {
+        compat::assert_round_trip::<manifest::Manifest>("stored/backup-manifest.yaml");
+        compat::assert_round_trip::<segment::Body>("stored/backup-segment-body.yaml");
+    }
 }

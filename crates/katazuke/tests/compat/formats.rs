@@ -4,8 +4,11 @@ use std::collections::BTreeSet;
 use std::process::Command;
 
 use compat::{assert_document, assert_round_trip};
+use katazuke_core::replication::source_history::SourceHistory;
 use serde_json::{Value, json};
-use wire::{archive_exit, backup, layout, operator_fault, source, sql_object};
+use wire::{
+    archive_exit, backup, layout, operator_fault, proxy, source, sql_object, upgrade_check,
+};
 
 #[test]
 fn wire_messages_match_baseline() {
@@ -35,6 +38,17 @@ fn wire_messages_match_baseline() {
     assert_round_trip::<source::SourceLink>("wire/source-link.yaml");
     assert_round_trip::<sql_object::Request>("wire/sql-object-request.yaml");
     assert_round_trip::<sql_object::Response>("wire/sql-object-response.yaml");
+    assert_round_trip::<proxy::Frame>("wire/proxy-frame.yaml");
+    assert_round_trip::<proxy::Held>("wire/proxy-held.yaml");
+    assert_round_trip::<proxy::Movable>("wire/proxy-movable.yaml");
+    assert_round_trip::<upgrade_check::Request>("wire/upgrade-check-request.yaml");
+    assert_round_trip::<upgrade_check::Response>("wire/upgrade-check-response.yaml");
+    assert_round_trip::<wire::explanation::Explanation>("wire/explanation.yaml");
+}
+
+#[test]
+fn source_history_matches_baseline() {
+    assert_round_trip::<SourceHistory>("stored/source-history.yaml");
 }
 
 #[test]
@@ -96,6 +110,10 @@ fn protocol_constants_match_baseline() {
         "backup-status-path": backup::PATH_STATUS,
         "source-channel": source::SOURCE_CHANNEL,
         "idle-heartbeat-parameter": wire::IDLE_HEARTBEAT_PARAMETER,
+        "backup-received-variable": backup::RECEIVED_VARIABLE,
+        "backup-stage-donor-busy": backup::STAGE_DONOR_BUSY,
+        "compare-exit-different": source::COMPARE_EXIT_DIFFERENT,
+        "proxy-session-attribute": proxy::SESSION_ATTRIBUTE,
     });
     assert_document("wire/constants.yaml", &current);
 }

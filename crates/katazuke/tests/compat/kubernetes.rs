@@ -8,8 +8,8 @@ use compat::assert_document;
 use katazuke_core::observed::{RetentionReason, SwitchoverRequest};
 use katazuke_core::requests::approval;
 use manifests::{
-    AppCredentials, FieldManager, InstanceGeneration, KeyPair, ValidatedCluster, backup, labels,
-    names, user,
+    AppCredentials, FieldManager, Identity, InstanceGeneration, KeyPair, ValidatedCluster, backup,
+    labels, names, proxy, user,
 };
 use serde_json::{Value, json};
 
@@ -175,6 +175,7 @@ fn pod_spec_hashes_match_baseline() {
         "customized",
         "backups",
         "standby",
+        "proxy",
     ];
     let hashes = names.into_iter().flat_map(|name| {
         let pod = manifests::pod(&cluster(name), INSTANCE, "katazuke:newer");
@@ -217,6 +218,26 @@ fn owned_objects_match_baseline() {
     assert_document("kubernetes/owned-objects.yaml", &current);
 }
 
+#[test]
+fn proxy_objects_and_distinct_identity_match_baseline() {
+    let cluster = &mut cluster("proxy");
+    cluster.identity = Identity::Distinct;
+    let resource: MySQLCluster = compat::load("clusters/proxy.yaml");
+    let spec = &resource.spec.proxy.unwrap();
+    let template = proxy::pod_template(cluster, spec, IMAGE);
+    let deployment = proxy::deployment(cluster, spec.replicas, template);
+    let annotations = deployment.metadata.annotations.as_ref().unwrap();
+    let current = json!({
+        "deployment": deployment,
+        "deployment-annotations": annotations.keys().collect::<Vec<_>>(),
+        "disruption-budget": proxy::disruption_budget(cluster),
+        "instance-pod": manifests::pod(cluster, INSTANCE, IMAGE),
+        "network-policy": proxy::network_policy(cluster, spec),
+        "service": proxy::service(cluster, spec),
+    });
+    assert_document("kubernetes/proxy-objects.yaml", &current);
+}
+
 /// The tests of `manifests` keep its snapshots equal to the objects that it builds.
 #[test]
 fn backup_objects_match_baseline() {
@@ -237,6 +258,7 @@ fn secret_and_lease_names_match_baseline() {
         "secret-generated-password": user::password_secret_name("reports"),
         "generated-password-key": user::PASSWORD_KEY,
         "shard-lease": names::operator_lease(Some("a")),
+        "secret-proxy-tls": names::proxy_tls_secret("shop"),
     });
     assert_document("kubernetes/names.yaml", &current);
 }
@@ -309,6 +331,16 @@ fn labels_and_annotations_match_baseline() {
         ("user", user::USER_ANNOTATION),
         ("rotation", user::ROTATION_ANNOTATION),
         ("rotated-at", user::ROTATED_AT_ANNOTATION),
+        ("expanded-from", labels::EXPANDED_FROM),
+        ("expanded-for-restore", labels::EXPANDED_FOR_RESTORE),
+        ("start-maintenance", labels::START_MAINTENANCE),
+        ("maintenance-state", labels::MAINTENANCE_STATE),
+        ("restarted-at", labels::RESTARTED_AT),
+        ("ignore-volumes", labels::IGNORE_VOLUMES),
+        ("ignore-backups", wire::backup::IGNORE_BACKUPS),
+        ("force-upgrade", operator::k8s::labels::FORCE_UPGRADE),
+        ("proxy", proxy::POD_LABEL),
+        ("restart-request", proxy::RESTART_REQUEST),
     ]);
     assert_document("kubernetes/labels-and-annotations.yaml", &current);
 }
@@ -326,6 +358,8 @@ fn field_managers_match_baseline() {
         FieldManager::Disruption,
         FieldManager::Backups,
         FieldManager::SqlObjects,
+        FieldManager::Expansion,
+        FieldManager::Proxy,
         FieldManager::Status,
     ];
     compat::assert_lines(

@@ -42,3 +42,11 @@ fn ownership_records_match_baseline() {
     let released = compat::read(file);
     compat::assert_lines(file, released.lines().filter(|text| source.contains(text)));
 }
+
+#[test]
+fn standby_file_names_match_baseline() {
+    let file = "stored/file-names.txt";
+    let source = shipped_source(&crates().join("agent/src"));
+    let released = compat::read(file);
+    compat::assert_lines(file, released.lines().filter(|name| source.contains(name)));
+}

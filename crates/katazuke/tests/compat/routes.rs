@@ -169,6 +169,10 @@ async fn agent_routes_match_baseline() {
             issue(&ca, "shop-1", Some("katazuke-instance")),
         ),
         ("agent-for-gameday", game_days),
+        (
+            "agent-for-proxies",
+            issue(&ca, "shop-proxy", Some("katazuke-proxy")),
+        ),
     ] {
         let credentials = dial::TlsCredentials {
             ca: authority,

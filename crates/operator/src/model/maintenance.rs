@@ -39,3 +39,13 @@ pub(crate) fn pending_message(
          start {cluster} --namespace {namespace}`."
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn annotation_matches_baseline() {
+        compat::assert_round_trip::<StoredMaintenance>("stored/maintenance-state.yaml");
+    }
+}

@@ -1,4 +1,4 @@
-//! Upgrade from the release that added backups and declared users to this checkout. The test needs
+//! Upgrade from the releases that have backups and declared users to this checkout. Each test needs
 //! a local cluster on which Katazuke is not installed yet: `cargo xtask test --tier upgrade`.
 
 use e2e::{ClusterFixture, install_release, test_bed};
@@ -10,8 +10,16 @@ use crate::upgrade::{fail_over_between_agents, upgrade_without_restart, wait_for
 use crate::{backup, users};
 
 #[test]
-fn upgrade_keeps_backups_and_users_working() {
-    let release = Release::WITH_BACKUPS;
+fn from_731683b0_keeps_backups_and_users_working() {
+    upgrade_with_backups_and_users(Release::WITH_BACKUPS);
+}
+
+#[test]
+fn from_6e7e8822_keeps_backups_and_users_working() {
+    upgrade_with_backups_and_users(Release::WITH_PROXY);
+}
+
+fn upgrade_with_backups_and_users(release: Release) {
     install_release(release);
     let _store = ObjectStore::start(&test_bed().cluster).unwrap();
     let cluster = backup::backed_up_cluster("upgrade", 3);

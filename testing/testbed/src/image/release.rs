@@ -37,6 +37,11 @@ impl Release {
         commit: "731683b02da3fd7db1d78abfea294664fe4469f5",
         image: "localhost/katazuke/katazuke:731683b0",
     };
+    /// The release that added the proxy and maintenance windows.
+    pub const WITH_PROXY: Self = Self {
+        commit: "6e7e88220233e2588832e16c750c74d234a66fa5",
+        image: "localhost/katazuke/katazuke:6e7e8822",
+    };
 
     /// The release's `deploy/*.yaml` as one YAML stream that uses its image.
     pub fn manifests(self) -> Result<String, ImageError> {

@@ -58,3 +58,13 @@ impl StoredResult {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn format_matches_baseline() {
+        compat::assert_round_trip::<StoredResult>("stored/comparison.yaml");
+    }
+}

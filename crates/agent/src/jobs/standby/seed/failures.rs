@@ -134,4 +134,9 @@ mod tests {
         let attempts: Vec<_> = errors.map(|it| ("a", Some(it))).collect();
         assert_eq!(stops(&attempts).iter().position(|it| *it), Some(9));
     }
+
+    #[test]
+    fn format_matches_baseline() {
+        compat::assert_round_trip::<Record>("stored/copy-failures.yaml");
+    }
 }

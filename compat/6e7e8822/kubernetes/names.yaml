@@ -1,0 +1,1 @@
+{secret-proxy-tls: shop-proxy-tls}

@@ -1,0 +1,2 @@
+- completeUntil: 1
+  catalog: {readAt: 2, backups: [], unrestoredPredecessor: db/shop/5b1f}

@@ -1,0 +1,2 @@
+- predecessor: db/shop/5b1f
+- predecessor: null

@@ -1,0 +1,1 @@
+- {target: '9.7', my_cnf: example}

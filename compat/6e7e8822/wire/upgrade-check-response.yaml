@@ -1,0 +1,2 @@
+- problems:
+  - {cause: example, names: [shop.orders], count: 1, advice: example}
