@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use drills::bench::fleet::{FleetOptions, bench_fleet};
+use drills::bench::in_use::{InUseOptions, bench_in_use};
 use drills::bench::{BenchScenario, bench, table};
 use xtask::bench::{
     ProxyOptions, measure_backup, measure_idle, measure_migration, measure_proxy, measure_rejoin,
@@ -13,8 +14,9 @@ use super::TaskResult;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// Run only this benchmark; may be repeated.
-    #[arg(long = "only", value_enum, default_values_t = BenchScenario::ALL)]
+    /// Measure only this fault, on an empty database; may be repeated. By default, all of them are
+    /// measured, followed by `in-use`.
+    #[arg(long = "only", value_enum)]
     parts: Vec<BenchScenario>,
     #[command(subcommand)]
     what: Option<Benchmark>,
@@ -37,6 +39,8 @@ enum Benchmark {
         #[arg(long)]
         binary: Option<std::path::PathBuf>,
     },
+    /// Compare switchover and failover on a database in use with those on an empty database.
+    InUse(InUseOptions),
     /// Compare the logical copy with `mysqldump | mysql`, and with mydumper if it is installed.
     /// Needs no Kubernetes.
     Migrate {
@@ -61,9 +65,14 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
         Some(Benchmark::Backup { megabytes }) => measure_backup(megabytes)?,
         Some(Benchmark::Fleet(ref options)) => bench_fleet(options)?,
         Some(Benchmark::Idle { ref binary }) => measure_idle(binary.as_deref())?,
+        Some(Benchmark::InUse(ref options)) => bench_in_use(options)?,
         Some(Benchmark::Migrate { megabytes }) => measure_migration(megabytes)?,
         Some(Benchmark::Proxy(ref options)) => measure_proxy(options)?,
         Some(Benchmark::Rejoin { megabytes }) => measure_rejoin(megabytes)?,
+        None if arguments.parts.is_empty() => {
+            println!("\n{}", table(&bench(&BenchScenario::ALL)?));
+            bench_in_use(&InUseOptions::DEFAULT)?;
+        }
         None => println!("\n{}", table(&bench(&arguments.parts)?)),
     }
     Ok(ExitCode::SUCCESS)

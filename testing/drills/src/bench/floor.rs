@@ -42,9 +42,17 @@ impl FloorAccount {
         session.run(&format!("GRANT ALL ON *.* TO {USER}"))?;
         Ok(Self { password })
     }
+
+    /// The user name and password.
+    pub(super) fn login(&self) -> (&str, &str) {
+        (USER, &self.password)
+    }
 }
 
-fn primary_pod(harness: &TestHarness, name: &MysqlClusterName) -> Result<String, HarnessError> {
+pub(super) fn primary_pod(
+    harness: &TestHarness,
+    name: &MysqlClusterName,
+) -> Result<String, HarnessError> {
     let snapshot = harness.snapshot(name)?;
     let primary = snapshot.and_then(|it| it.primary().map(str::to_owned));
     primary.ok_or_else(|| missing(name, "primary"))

@@ -5,8 +5,10 @@
 mod floor;
 mod phases;
 mod switchover;
+mod sysbench;
 
 pub mod fleet;
+pub mod in_use;
 
 use crate::demo::{
     DemoError, DemoRun, Fault, LeaderLocation, StepMeasurement, start_demo, start_test_bed,

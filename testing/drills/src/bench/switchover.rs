@@ -10,7 +10,7 @@ use manifests::names;
 use serde_json::json;
 use testbed::cluster::CLIENT_NAMESPACE;
 use testbed::harness::{MysqlClusterName, TestHarness, WaitOptions};
-use testbed::host::{HostError, ensure_programs, project_root, run, write};
+use testbed::host::{HostError, ensure_programs, project_root, run};
 use testbed::terminal::Terminal;
 use testbed::workload::{RunArguments, WorkloadTarget, WriteHistory, Writer, wall_micros};
 
@@ -160,20 +160,8 @@ fn sysbench(
     target: &WorkloadTarget,
     verb: &str,
 ) -> Result<Command, HostError> {
-    let WorkloadTarget { address, login, .. } = target;
-    // The file keeps the password out of process listings and error messages.
-    let file = project_root().join("target/demo/sysbench.cnf");
-    write(&file, format!("mysql-password={}\n", login.password))?;
-    let mut command = harness.cluster.on_client_host();
-    command
-        .args(["timeout", "2m", "sysbench"])
-        .arg(format!("--config-file={}", file.display()))
-        .arg(format!("--mysql-host={}", address.ip()))
-        .arg(format!("--mysql-user={}", login.user))
-        .arg(format!("--mysql-db={}", login.database))
-        .arg(format!("--time={LOAD_SECONDS}"))
-        .args(["--threads=32", "--rand-type=uniform"])
-        .args(["oltp_read_write", verb]);
+    let mut command = super::sysbench::command(harness, target)?;
+    command.args([&format!("--time={LOAD_SECONDS}"), "--threads=32", verb]);
     Ok(command)
 }
 

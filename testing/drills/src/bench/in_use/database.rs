@@ -1,0 +1,195 @@
+//! Creates the benchmark's MySQLCluster, and fills its table and binary logs.
+
+use kube::ResourceExt;
+use serde_json::json;
+use testbed::harness::{
+    AdminSession, HarnessError, MysqlClusterName, StatusSnapshot, TestHarness, WaitOptions,
+};
+use testbed::image::MysqlImage;
+use testbed::terminal::Terminal;
+
+use crate::bench::floor::{FloorAccount, primary_pod};
+
+/// The rows that sysbench uses in the empty database: 2 MB.
+pub(super) const INITIAL_ROWS: u64 = 10_000;
+/// About four times the buffer pool.
+pub(super) const ROWS_IN_USE: u64 = 600_000;
+const BUFFER_POOL: &str = "32M";
+/// An update logs each row twice, so one of all rows adds 5 MB to the binary log.
+const FILLER_ROWS: u64 = 2_500;
+const FILLER_ROW_BYTES: u64 = 1_000;
+/// Bounds the replication lag during bulk writes.
+const STATEMENTS_PER_BATCH: usize = 5;
+const WAIT_SECONDS_MAX: u64 = 300;
+
+/// Returns the seconds until the cluster was Healthy.
+pub(super) fn create_cluster(
+    harness: &TestHarness,
+    name: &MysqlClusterName,
+    terminal: &mut Terminal,
+) -> Result<f64, HarnessError> {
+    terminal.log(&format!("creating MySQLCluster {name}"));
+    let started = terminal.seconds();
+    harness.ensure_namespace(&name.namespace)?;
+    harness.apply_text(&manifest(name).to_string())?;
+    let wait = WaitOptions {
+        what: "the cluster to be Healthy",
+        seconds_max: WAIT_SECONDS_MAX,
+    };
+    harness.wait_until(&wait, terminal, name, StatusSnapshot::is_ready_and_healthy)?;
+    Ok(terminal.seconds() - started)
+}
+
+fn manifest(name: &MysqlClusterName) -> serde_json::Value {
+    json!({
+        "apiVersion": format!("{}/{}", api::GROUP, api::VERSION),
+        "kind": api::KIND,
+        "metadata": {"name": name.name, "namespace": name.namespace},
+        "spec": {
+            "replicas": 3,
+            "image": MysqlImage::default().reference(),
+            // The local cluster's volumes are sparse files.
+            "storage": {"size": "32Gi"},
+            "resources": {
+                "requests": {"cpu": "100m", "memory": "384Mi"},
+                "limits": {"memory": "2Gi"},
+            },
+            "config": {
+                "innodb_buffer_pool_size": BUFFER_POOL,
+                "innodb_redo_log_capacity": "128M",
+                "max_binlog_size": "1G",
+                // A scan of the binary log pays for each event. With this, bulk writes log one
+                // event per row, as small transactions do.
+                "binlog_row_event_max_size": "256",
+                // The probe opens a connection every 20 ms while writes are blocked.
+                "max_connections": "300",
+            },
+            "deletion": {"policy": "Delete"},
+        },
+    })
+}
+
+/// Sessions on a Healthy cluster. A change of primary closes them.
+pub(super) struct Database<'a> {
+    harness: &'a TestHarness,
+    name: &'a MysqlClusterName,
+    /// As the application's user.
+    primary: AdminSession<'a>,
+    /// With all privileges, by Pod name.
+    instances: Vec<(String, AdminSession<'a>)>,
+}
+
+impl<'a> Database<'a> {
+    pub(super) fn connect(
+        harness: &'a TestHarness,
+        name: &'a MysqlClusterName,
+        account: &FloorAccount,
+    ) -> Result<Self, HarnessError> {
+        let mut instances = Vec::new();
+        for pod in harness.pods(name)?.iter().map(ResourceExt::name_any) {
+            let session = harness.session_as(&name.namespace, &pod, account.login())?;
+            instances.push((pod, session));
+        }
+        let primary = harness.app_session(name, &primary_pod(harness, name)?)?;
+        Ok(Self {
+            harness,
+            name,
+            primary,
+            instances,
+        })
+    }
+
+    /// Grows sysbench's table, and creates the table whose updates fill the binary log.
+    pub(super) fn load_data(&mut self, terminal: &mut Terminal) -> Result<(), HarnessError> {
+        terminal.log(&format!("growing sysbench's table to {ROWS_IN_USE} rows"));
+        let mut statements = vec![
+            format!(
+                "CREATE TABLE binlog_filler \
+                 (id INT PRIMARY KEY, version INT, padding VARBINARY({FILLER_ROW_BYTES}))"
+            ),
+            format!(
+                "INSERT INTO binlog_filler SELECT id, 0, RANDOM_BYTES({FILLER_ROW_BYTES}) \
+                 FROM sbtest1 WHERE id <= {FILLER_ROWS}"
+            ),
+        ];
+        statements.extend((1..ROWS_IN_USE / INITIAL_ROWS).map(|copy| {
+            let offset = copy * INITIAL_ROWS;
+            format!(
+                "INSERT INTO sbtest1 SELECT id + {offset}, k + {offset}, c, pad \
+                 FROM sbtest1 WHERE id <= {INITIAL_ROWS}"
+            )
+        }));
+        statements.push("ANALYZE TABLE sbtest1".to_owned());
+        self.write(&statements, terminal)?;
+        let mebibytes = self.primary.query_value(
+            "SELECT (data_length + index_length) >> 20 FROM information_schema.tables \
+             WHERE table_schema = DATABASE() AND table_name = 'sbtest1'",
+        )?;
+        terminal.log(&format!("  data: {mebibytes}M; buffer pool: {BUFFER_POOL}"));
+        Ok(())
+    }
+
+    /// Starts a new binary log file on every instance, so that `max_binlog_size` is not reached,
+    /// and then writes at least `megabytes`.
+    pub(super) fn fill_binlogs(
+        &mut self,
+        megabytes: u64,
+        terminal: &mut Terminal,
+    ) -> Result<(), HarnessError> {
+        terminal.log(&format!("writing {megabytes} MB of binary log"));
+        for (_, session) in &mut self.instances {
+            session.run("FLUSH LOCAL BINARY LOGS")?;
+        }
+        let updates = (megabytes * 1_000_000).div_ceil(2 * FILLER_ROWS * FILLER_ROW_BYTES);
+        let update = |_| "UPDATE binlog_filler SET version = version + 1".to_owned();
+        self.write(&(0..updates).map(update).collect::<Vec<_>>(), terminal)?;
+        for (pod, session) in &mut self.instances {
+            // Otherwise the kernel would write this burst's relay logs during the measurement.
+            self.harness
+                .processes(&self.name.namespace, pod)?
+                .volume()?
+                .sync()?;
+            let size = session.query_value(
+                "SELECT `local`->>'$.binary_log_position' DIV 1000000 \
+                 FROM performance_schema.log_status",
+            )?;
+            terminal.log(&format!("  current binary log file of {pod}: {size} MB"));
+        }
+        Ok(())
+    }
+
+    /// Returns once every instance has applied the statements.
+    fn write(
+        &mut self,
+        statements: &[String],
+        terminal: &mut Terminal,
+    ) -> Result<(), HarnessError> {
+        let wait = WaitOptions {
+            what: "the replicas to apply the bulk writes",
+            seconds_max: WAIT_SECONDS_MAX,
+        };
+        for batch in statements.chunks(STATEMENTS_PER_BATCH) {
+            batch.iter().try_for_each(|it| self.primary.run(it))?;
+            let gtids = self.primary.query_value("SELECT @@GLOBAL.gtid_executed")?;
+            let query = format!("SELECT WAIT_FOR_EXECUTED_GTID_SET('{gtids}', 5)");
+            for (_, session) in &mut self.instances {
+                self.harness.wait(&wait, terminal, self.name, |_| {
+                    Ok((session.query_value(&query)? == "0").then_some(()))
+                })?;
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_operator_accepts_the_manifest() {
+        let mut resource = manifest(&MysqlClusterName::new("db", "shop"));
+        resource["metadata"]["uid"] = json!("uid");
+        manifests::validate(&serde_json::from_value(resource).unwrap()).unwrap();
+    }
+}
