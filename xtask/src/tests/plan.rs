@@ -24,6 +24,7 @@ const QUICK_AGENT_TESTS: Filters = &[
     "durability::fsynced_level_applies_immediately_and_survives_restart",
     "logs::forwards_slow_query_and_reclaims_disk_space",
     "metrics::exports_metrics_used_by_mysqld_exporter_dashboards",
+    "orderly_stop::terminating_primary_ends_a_long_update",
     "proxy::failures::switchover_is_only_a_pause_for_sessions_and_logins",
     "replica::corrupt_relay_logs_are_reported_and_refetched",
     "settings::reports_and_reverts_manual_changes",
@@ -39,6 +40,7 @@ const QUICK_CLUSTER_TESTS: Filters = &[
     "diagnostics::a_setting_that_mysqld_refuses",
     "mysql_image::",
     "field_ownership::w4_a_field_that_another_manager_takes_is_yielded_or_reclaimed",
+    "in_use::eviction_waits_for_lagging_replicas",
     "real_clients::",
     "real_game_days::a_run_of_one_drill_passes",
     "standby::moves_8_4_in_by_clone",
@@ -65,17 +67,25 @@ pub(super) fn plan(tiers: &[Tier], scope: Scope) -> Vec<(Tier, Step)> {
         if scope == Scope::Full || (is_named && steps.is_empty()) {
             steps = full(tier);
         }
-        // The proxy tests of the mysqld tier run the `katazuke` binary.
-        let needs_programs = tier.needs_kubernetes() || tier == Tier::Mysqld;
-        if needs_programs && !plan.iter().any(|(_, step)| *step == BUILD_PROGRAMS) {
-            plan.push((tier, BUILD_PROGRAMS));
-        }
         plan.extend(steps.into_iter().map(|step| (tier, step)));
     }
     plan
 }
 
-const BUILD_PROGRAMS: Step = step("build programs", 40, Cargo("build --workspace --bins"));
+/// Builds the programs before the first step that runs them. A stored result cannot replace the
+/// build, because the binaries may be missing or come from other code.
+pub(super) fn with_build(mut steps: Vec<(Tier, Step)>) -> Vec<(Tier, Step)> {
+    // The proxy tests of the mysqld tier run the `katazuke` binary.
+    let needs_programs =
+        |(tier, _): &(Tier, Step)| tier.needs_kubernetes() || *tier == Tier::Mysqld;
+    if let Some(first) = steps.iter().position(needs_programs) {
+        steps.insert(first, (steps[first].0, BUILD_PROGRAMS));
+    }
+    steps
+}
+
+pub(super) const BUILD_PROGRAMS: Step =
+    step("build programs", 40, Cargo("build --workspace --bins"));
 const CLIPPY: &str = "clippy --workspace --all-targets -- -D warnings";
 /// `--all-targets` omits targets with `test = false` and overrides `--test`, so they need a
 /// separate run.
@@ -149,6 +159,7 @@ fn full(tier: Tier) -> Vec<Step> {
             step("2,000 seeds", 60, Xtask("sim --seeds 2000")),
             step("fault catalogue", 60, Xtask("sim --catalogue")),
             step("exhaustive search", 60, Xtask("sim --exhaustive")),
+            step("mutants", 180, Xtask("mutants")),
         ],
         Tier::Mysqld => vec![
             step(
@@ -187,6 +198,7 @@ fn full(tier: Tier) -> Vec<Step> {
             step("databases and users", 20, e2e(&["users::"], 1)),
             step("config and image changes", 30, e2e(&["rollout::"], 1)),
             step("maintenance window", 20, e2e(&["maintenance::"], 1)),
+            step("database in use", 60, e2e(&["in_use::"], 1)),
             step("restricted platforms and TLS", 30, e2e(&["platform::"], 1)),
             step("log space and storage changes", 40, e2e(&["storage::"], 1)),
             step("backup and restore", 30, e2e(&["backup::"], 1)),
@@ -278,7 +290,7 @@ mod tests {
     use super::*;
 
     fn titles(tiers: &[Tier], scope: Scope) -> Vec<&'static str> {
-        let steps = plan(tiers, scope);
+        let steps = with_build(plan(tiers, scope));
         steps.iter().map(|(_, step)| step.title).collect()
     }
 
