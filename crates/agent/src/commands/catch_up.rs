@@ -11,7 +11,7 @@ use super::replicate::start_thread;
 use crate::error::CommandError;
 use crate::operations::{CommandSession, require_running};
 use crate::sql::accounts::kill_clients;
-use crate::sql::session::first_text;
+use crate::sql::applier::changed_rows;
 use crate::state::Agent;
 use crate::util::lock;
 
@@ -22,10 +22,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// Every change of the job's stage causes a status update.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
-const CHANGED_ROWS_QUERY: &str = "SELECT SUM(trx_rows_modified) AS changed \
-     FROM information_schema.innodb_trx \
-     JOIN performance_schema.threads ON processlist_id = trx_mysql_thread_id \
-     WHERE name IN ('thread/sql/replica_worker', 'thread/sql/replica_sql')";
 
 enum ApplierProgress {
     Applied,
@@ -93,17 +89,9 @@ async fn describe_progress(context: &mut CommandSession<'_>, missing: &GtidSet) 
         1 => "1 transaction to apply".to_owned(),
         count => format!("{count} transactions to apply"),
     };
-    // The row count is optional, so an error must not end the job.
-    let rows = context
-        .session
-        .query(CHANGED_ROWS_QUERY)
-        .await
-        .unwrap_or_default();
-    match first_text(&rows, "changed") {
-        Some(changed) if changed != "0" => {
-            format!("{backlog}, {changed} rows changed in the current one")
-        }
-        Some(_) | None => backlog,
+    match changed_rows(&mut context.session).await {
+        Some(changed) => format!("{backlog}, {changed} rows changed in the current one"),
+        None => backlog,
     }
 }
 

@@ -13,7 +13,8 @@ use wire::{
 use super::{require_data, require_own_cluster};
 use crate::commands::{
     access, app_account, catch_up, clone, commit_empty, delete_archive, discard, durability, fence,
-    initialize, promote, replicate, require_stopped, shutdown, truncate_binlog, variables, warm,
+    initialize, promote, replicate, require_stopped, shutdown, truncate_binlog, unblock_applier,
+    variables, warm,
 };
 use crate::error::{CommandError, failed_to};
 use crate::jobs::supervisor;
@@ -206,10 +207,6 @@ async fn execute_command(
             fence::fence_self(&agent.record_store, &agent.mysqld_slot, request.revision).await
         }
         Command::CatchUp => catch_up::catch_up(agent).await,
-        Command::UnblockApplier => Err(CommandError::refused(
-            RejectionReason::Unknown,
-            "unsupported command",
-        )),
         Command::Warm { source } => warm::start(agent, source),
         Command::Kill => Ok(shutdown::kill(&agent.mysqld_slot).await),
         Command::Stop => Ok(shutdown::stop(agent).await),
@@ -236,6 +233,7 @@ async fn execute_command(
         | Command::EnsureApp
         | Command::CommitEmpty { .. }
         | Command::PutBack { .. }
+        | Command::UnblockApplier
         | Command::Peers => execute_sql_command(agent, request).await,
     }
 }
@@ -249,11 +247,14 @@ async fn execute_sql_command(
         &mut CommandSession::acquire_for_version(request.revision, agent, &running).await?;
     let revision = request.revision;
     if let Command::Freeze {
-        wait_milliseconds, ..
+        wait_milliseconds,
+        target,
+        ..
     } = &request.command
     {
         // Skip the account updates, which could block waiting for an acknowledgement.
-        return access::disable_writes(context, Duration::from_millis(*wait_milliseconds)).await;
+        let bound = Duration::from_millis(*wait_milliseconds);
+        return access::freeze(context, bound, target.as_deref()).await;
     }
     if matches!(
         request.command,
@@ -261,12 +262,25 @@ async fn execute_sql_command(
     ) {
         replication::release_metadata(context).await?;
     }
-    peer_accounts::apply(context).await?;
+    // A promotion changes the accounts itself, once the applier has stopped.
+    if !matches!(request.command, Command::Promote { .. }) {
+        peer_accounts::apply_or_postpone(context).await?;
+    }
     durability::apply(context).await?;
     match &request.command {
-        Command::Follow { source, within, .. } => {
-            replicate::start_replication(context, source, within).await
+        Command::Follow {
+            source,
+            within,
+            acknowledge,
+        } => {
+            let acks = if *acknowledge {
+                replicate::Acks::On
+            } else {
+                replicate::Acks::Off
+            };
+            replicate::start_replication(context, source, within, acks).await
         }
+        Command::UnblockApplier => unblock_applier::unblock_applier(context).await,
         Command::Admit { source } => replicate::enable_acknowledgements(context, *source).await,
         Command::Promote { until, k } => promote::promote(context, until, *k).await,
         Command::SemiSync { k } => access::change_required_acks(context, revision, *k).await,
@@ -291,7 +305,6 @@ async fn execute_sql_command(
         | Command::Fence
         | Command::FenceSelf
         | Command::CatchUp
-        | Command::UnblockApplier
         | Command::Warm { .. }
         | Command::Kill
         | Command::Stop

@@ -17,6 +17,7 @@ pub(crate) mod promote;
 pub(crate) mod replicate;
 pub(crate) mod shutdown;
 pub(crate) mod truncate_binlog;
+mod unblock_applier;
 pub(crate) mod variables;
 pub(crate) mod warm;
 

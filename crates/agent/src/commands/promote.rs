@@ -9,7 +9,7 @@ use wire::{CommandOutcome, ServerState};
 
 use crate::error::CommandError;
 use crate::operations::replication::{ensure_receiver_stopped, stop_applier};
-use crate::operations::{CommandSession, renew_incarnation};
+use crate::operations::{CommandSession, peer_accounts, renew_incarnation};
 use crate::sql::accounts::is_replication_user;
 use crate::sql::session::column_texts;
 
@@ -34,6 +34,9 @@ pub(crate) async fn promote(
     if server.replication.is_some() {
         reset_replication(context, server).await?;
     }
+    // Only now, because an account change waits for the applier, which may itself be waiting for the
+    // rest of a transaction. No acknowledgement counts before writes are enabled.
+    peer_accounts::apply(context).await?;
     set_semi_sync(context, k).await
 }
 

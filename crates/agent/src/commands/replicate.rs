@@ -28,11 +28,28 @@ const POLL_INTERVAL: Duration = Duration::from_millis(4);
 const CONNECT_RETRY_INTERVAL: Duration = Duration::from_millis(40);
 const CONNECT_RETRIES_MAX: u32 = 5;
 
-/// Replicates from `source` with semi-sync disabled.
+/// Whether the receiver acknowledges transactions. It reads the setting when it starts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Acks {
+    Off,
+    On,
+}
+
+async fn set_acks(context: &mut CommandSession<'_>, acks: Acks) -> Result<(), CommandError> {
+    let statement = match acks {
+        Acks::Off => "SET GLOBAL rpl_semi_sync_replica_enabled=OFF",
+        Acks::On => "SET GLOBAL rpl_semi_sync_replica_enabled=ON",
+    };
+    Ok(context.execute(statement).await?)
+}
+
+/// Replicates from `source`. [`Acks::On`] saves the reconnection of `Admit`, even if the source
+/// enables semi-sync only later.
 pub(crate) async fn start_replication(
     context: &mut CommandSession<'_>,
     source: &MysqlEndpoint,
     within: &GtidSet,
+    acks: Acks,
 ) -> Result<CommandOutcome, CommandError> {
     let mut server = context.observe().await?;
     if !server.read_only {
@@ -53,7 +70,7 @@ pub(crate) async fn start_replication(
     }
     require_no_errant_gtids(&server, within)?;
     require_no_waiting_commits(&server)?;
-    if is_async_replica_of(&server, source) {
+    if is_replica_of(&server, source, acks) {
         return Ok(CommandOutcome::Done);
     }
     if server.replication.is_some() && !has_in_cluster_source(context).await? {
@@ -65,9 +82,7 @@ pub(crate) async fn start_replication(
     }
     if server.replication.is_some() {
         let stopped = ensure_receiver_stopped(context, server).await?;
-        context
-            .execute("SET GLOBAL rpl_semi_sync_replica_enabled=OFF")
-            .await?;
+        set_acks(context, Acks::Off).await?;
         // Check again now that the receiver is stopped.
         require_no_errant_gtids(&stopped, within)?;
         let own_user = own_replication_user(&context.agent.options);
@@ -75,17 +90,17 @@ pub(crate) async fn start_replication(
             && channel_users(context).await?.contains(&own_user)
         {
             start_thread(context, "SQL_THREAD").await?;
-            start_thread(context, "IO_THREAD").await?;
         } else {
             change_source(context, source).await?;
         }
+        // Only now, so that no failure leaves acknowledgements on for the previous source.
+        set_acks(context, acks).await?;
+        start_thread(context, "IO_THREAD").await?;
     } else {
-        context
-            .execute("SET GLOBAL rpl_semi_sync_replica_enabled=OFF")
-            .await?;
         let change = change_source_statement(&context.agent.options, source);
         let statement = format!("{change}, SOURCE_AUTO_POSITION=1");
         context.execute(&statement).await?;
+        set_acks(context, acks).await?;
         context.execute("START REPLICA").await?;
     }
     wait_for_receiver(context, source).await
@@ -138,13 +153,16 @@ fn is_only_applier_stopped(server: &ServerState, source: &MysqlEndpoint) -> bool
     })
 }
 
-fn is_async_replica_of(server: &ServerState, source: &MysqlEndpoint) -> bool {
+fn is_replica_of(server: &ServerState, source: &MysqlEndpoint, acks: Acks) -> bool {
     server.replication.as_ref().is_some_and(|replication| {
         replication.source == Some(source.uuid)
             && replication.host == source.host
             && replication.receiver == ReceiverState::Yes
             && replication.applier
-            && !replication.semi_sync_enabled
+            && match acks {
+                Acks::Off => !replication.semi_sync_enabled,
+                Acks::On => replication.semi_sync_enabled && replication.semi_sync_active,
+            }
     })
 }
 
@@ -184,9 +202,7 @@ async fn change_source(
     let change = change_source_statement(&context.agent.options, source);
     let changed = context.execute(&format!("{change} FOR CHANNEL ''")).await;
     verify_relay_logs_kept(context, &unapplied).await?;
-    changed?;
-    start_thread(context, "IO_THREAD").await?;
-    Ok(())
+    Ok(changed?)
 }
 
 /// The applier may have failed just before CHANGE. Renews the incarnation if relay logs were lost
@@ -250,6 +266,8 @@ async fn wait_for_receiver(
         match (replication.receiver, replication.source) {
             (ReceiverState::Yes, Some(uuid)) if uuid != source.uuid => {
                 stop_receiver(context).await?;
+                set_acks(context, Acks::Off).await?;
+                context.observe().await?;
                 return Err(CommandError::Failed(format!(
                     "source {}:{} has server UUID {uuid}, expected {}",
                     source.host, source.port, source.uuid
@@ -300,9 +318,7 @@ pub(crate) async fn enable_acknowledgements(
     if replication.semi_sync_enabled && replication.semi_sync_active {
         return Ok(CommandOutcome::Done);
     }
-    context
-        .execute("SET GLOBAL rpl_semi_sync_replica_enabled=ON")
-        .await?;
+    set_acks(context, Acks::On).await?;
     stop_receiver(context).await?;
     start_thread(context, "IO_THREAD").await?;
     let deadline = Instant::now() + CONNECT_TIMEOUT;

@@ -26,11 +26,11 @@ pub(crate) fn derive(options: &Options, file: &OptionFile) -> Vec<Setting> {
         file,
     );
     if is_volume_known {
-        // Logs are purged in whole files. Relay logs rotate at the same size.
-        sizes.push((
-            "max_binlog_size",
-            (disk.total_bytes / 32 / MIB * MIB).clamp(4 * MIB, GIB),
-        ));
+        // Logs are purged in whole files.
+        let file_bytes = (disk.total_bytes / 32 / MIB * MIB).clamp(4 * MIB, GIB);
+        sizes.push(("max_binlog_size", file_bytes));
+        // A promotion deletes the last relay logs, and the agent reads them after mysqld exits.
+        sizes.push(("max_relay_log_size", file_bytes.min(16 * MIB)));
         sizes.push(("relay_log_space_limit", disk.total_bytes / 4));
     }
     // Otherwise only SUPER may create triggers and functions. The check protects statement-based

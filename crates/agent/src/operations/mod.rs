@@ -1,5 +1,6 @@
 //! Steps that change mysqld or its data directory, for both commands and jobs.
 
+pub(crate) mod account_window;
 pub(crate) mod clone;
 pub(crate) mod datadir;
 pub(crate) mod drift;
@@ -83,6 +84,7 @@ impl<'a> CommandSession<'a> {
         )
         .await?;
         let mut server = observation.server.clone();
+        server.read_only = lock(&self.running.state).is_read_only(&observation);
         loss_detection::check_loss_since_last_poll(
             &self.agent.published,
             &self.agent.record_store,
@@ -94,7 +96,6 @@ impl<'a> CommandSession<'a> {
         self.agent
             .mysqld_slot
             .publish_observation(self.running, observation);
-        server.read_only &= lock(&self.running.state).read_only;
         Ok(server)
     }
 }

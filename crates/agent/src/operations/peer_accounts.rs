@@ -1,31 +1,77 @@
 //! Applies the persisted list of instances that may replicate from this server (clustering.md,
 //! section 14).
 
+use std::time::Duration;
+
 use wire::{instance_of_peer, peer_name};
 
-use super::CommandSession;
+use super::{CommandSession, account_window};
 use crate::error::CommandError;
 use crate::options::Options;
-use crate::sql::accounts;
-use crate::sql::session::{Session, SqlError, first_text};
+use crate::sql::accounts::{self, ReplicationAccount};
+use crate::sql::session::{Session, SqlError, column_text, first_text};
+use crate::sql::{applier, quote};
 use crate::state::record_store::RecordStore;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
 
-/// A clone or a former primary has enabled events.
-const RUNNABLE_EVENTS_QUERY: &str = "SELECT 1 FROM information_schema.events \
-     WHERE status='ENABLED' AND @@global.event_scheduler='ON' LIMIT 1";
+/// Short, because the command may be part of a failover.
+const APPLIER_PATIENCE: Duration = Duration::from_millis(100);
 
+pub(crate) fn is_applied(
+    record_store: &RecordStore,
+    running: &RunningMysqld,
+) -> Result<bool, CommandError> {
+    let peers = record_store.require()?.peers;
+    let runtime = lock(&running.state);
+    Ok(runtime.peers == Some(peers) && runtime.account_window.is_none())
+}
+
+/// Leaves the change to a background job if this is a replica whose applier is busy. That is safe
+/// because the list protects only a primary's commits, and a promotion calls [`apply`].
+pub(crate) async fn apply_or_postpone(
+    context: &mut CommandSession<'_>,
+) -> Result<(), CommandError> {
+    let running = context.running;
+    if is_applied(&context.agent.record_store, running)? {
+        return Ok(());
+    }
+    if !context.observe().await?.is_replica() {
+        return apply(context).await;
+    }
+    let is_overdue = || lock(&running.state).account_window.is_some();
+    if is_overdue() || applier::is_busy(&mut context.session, APPLIER_PATIENCE).await? {
+        tracing::info!("replication applier is busy; postponing the account change");
+        running.accounts_postponed.notify_one();
+        return Ok(());
+    }
+    match apply(context).await {
+        Err(error) if is_overdue() => {
+            tracing::warn!(%error, "the replica stays offline until super_read_only is restored");
+            Ok(())
+        }
+        result => result,
+    }
+}
+
+/// Succeeds only if the list is in force.
 pub(crate) async fn apply(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
+    account_window::close(context).await?;
     // Stop reporting the unlocked accounts before reading the list, so that no state published
     // under a newer version describes accounts that are being changed.
     let unlocked = lock(&context.running.state).peers.take();
-    let record = context.agent.record_store.require()?;
-    if unlocked.as_ref() == Some(&record.peers) {
-        lock(&context.running.state).peers = unlocked;
-        return Ok(());
-    }
-    write_accounts(context, &[], record.peers).await
+    let peers = context.agent.record_store.require()?.peers;
+    let change = match unlocked {
+        Some(unlocked) if unlocked == peers => {
+            lock(&context.running.state).peers = Some(unlocked);
+            return Ok(());
+        }
+        Some(unlocked) => plan_difference(context, &unlocked, &peers).await?,
+        None => AccountChange::All {
+            preparation: Vec::new(),
+        },
+    };
+    write_accounts(context, &change, peers).await
 }
 
 /// Reloads grant tables that were changed directly, runs `local_accounts` and recreates the
@@ -34,88 +80,122 @@ pub(crate) async fn restore(
     context: &mut CommandSession<'_>,
     local_accounts: &[String],
 ) -> Result<(), CommandError> {
+    account_window::close(context).await?;
     lock(&context.running.state).peers = None;
-    let record = context.agent.record_store.require()?;
-    let reload = accounts::reload_statements(&context.agent.replication_accounts(&record.peers));
-    write_accounts(
-        context,
-        &[&reload[..], local_accounts].concat(),
-        record.peers,
-    )
-    .await
+    let peers = context.agent.record_store.require()?.peers;
+    let reload = accounts::reload_statements(&context.agent.replication_accounts(&peers));
+    let preparation = [&reload[..], local_accounts].concat();
+    write_accounts(context, &AccountChange::All { preparation }, peers).await
+}
+
+enum AccountChange {
+    /// Rewrites every account, because their state is unknown.
+    All { preparation: Vec<String> },
+    /// Each statement is a synced commit, which delays a promotion.
+    Difference {
+        statements: Vec<String>,
+        locked_users: Vec<String>,
+    },
+}
+
+/// Skips an account only if both the last applied list and `mysql.user` show the desired state. The
+/// table alone may differ from what mysqld has loaded.
+async fn plan_difference(
+    context: &mut CommandSession<'_>,
+    unlocked: &[String],
+    peers: &[String],
+) -> Result<AccountChange, SqlError> {
+    let agent = context.agent;
+    let before = agent.replication_accounts(unlocked);
+    let mut to_enable = agent.replication_accounts(peers);
+    let query = format!(
+        "SELECT user AS user, account_locked AS locked FROM mysql.user WHERE {}",
+        accounts::is_replication_account()
+    );
+    let mut statements = Vec::new();
+    let mut locked_users = Vec::new();
+    for row in context.session.query(&query).await? {
+        let user = column_text(&row, "user").unwrap_or_default();
+        let is_locked = column_text(&row, "locked").as_deref() == Some("Y");
+        let was_listed = before.iter().any(|peer| peer.user == user);
+        if let Some(index) = to_enable.iter().position(|peer| peer.user == user) {
+            if was_listed && !is_locked {
+                to_enable.remove(index);
+            }
+            continue;
+        }
+        let account = quote::account(&user, "%");
+        if is_obsolete_account(&agent.options, &agent.record_store, &user) {
+            statements.push(format!("DROP USER IF EXISTS {account}"));
+        } else if was_listed || !is_locked {
+            statements.push(format!("ALTER USER {account} ACCOUNT LOCK"));
+        }
+        locked_users.push(user);
+    }
+    statements.extend(
+        to_enable
+            .iter()
+            .flat_map(ReplicationAccount::enable_statements),
+    );
+    Ok(AccountChange::Difference {
+        statements,
+        locked_users,
+    })
 }
 
 async fn write_accounts(
     context: &mut CommandSession<'_>,
-    preparation: &[String],
+    change: &AccountChange,
     peers: Vec<String>,
 ) -> Result<(), CommandError> {
-    let accounts = context.agent.replication_accounts(&peers);
-    let server = context.observe().await?;
     allow_account_changes(context.running, &mut context.session).await?;
     let query = "SELECT @@global.super_read_only AS fenced";
     let fenced = first_text(&context.session.query(query).await?, "fenced");
-    if fenced.as_deref() == Some("0") {
-        update_accounts(context, preparation, &accounts).await?;
-    } else {
-        // Disabling `super_read_only` restarts the event scheduler, and `read_only` does not stop
-        // an event with a privileged definer from writing an errant transaction.
-        let events = context.session.query(RUNNABLE_EVENTS_QUERY).await?;
-        let has_events = !events.is_empty();
-        if has_events {
-            context.execute("SET GLOBAL event_scheduler=OFF").await?;
-        }
-        let updated =
-            update_accounts_while_read_only(context, server.offline, preparation, &accounts).await;
-        if has_events {
-            context.execute("SET GLOBAL event_scheduler=ON").await?;
-        }
-        updated?;
-    }
-    let mut runtime = lock(&context.running.state);
-    runtime.last_applied_peers.clone_from(&peers);
-    runtime.peers = Some(peers);
-    Ok(())
-}
-
-/// `super_read_only` blocks account statements for all users. Disables it temporarily while
-/// `read_only` and `offline_mode` keep clients out.
-async fn update_accounts_while_read_only(
-    context: &mut CommandSession<'_>,
-    offline: bool,
-    preparation: &[String],
-    accounts: &[accounts::ReplicationAccount],
-) -> Result<(), CommandError> {
-    if !offline {
-        context.execute("SET GLOBAL offline_mode=ON").await?;
-    }
     let update = async {
-        context.execute("SET GLOBAL read_only=ON").await?;
-        context.execute("SET GLOBAL super_read_only=OFF").await?;
-        update_accounts(context, preparation, accounts).await
+        if fenced.as_deref() != Some("0") {
+            account_window::open(context).await?;
+        }
+        execute_change(context, change, &peers).await
     };
-    let done = update.await;
-    let restored = context.execute("SET GLOBAL super_read_only=ON").await;
-    if let Err(error) = restored {
-        // A restart restores `super_read_only`.
-        tracing::error!(%error, "failed to restore super_read_only; killing mysqld");
-        context.running.child.kill().await;
-        return Err(CommandError::Sql(error));
+    let updated = update.await;
+    if updated.is_ok() {
+        let mut runtime = lock(&context.running.state);
+        runtime.last_applied_peers.clone_from(&peers);
+        runtime.peers = Some(peers);
     }
-    if !offline {
-        context.execute("SET GLOBAL offline_mode=OFF").await?;
-    }
-    Ok(done?)
+    Ok(account_window::close(context).await.and(updated)?)
 }
 
-async fn update_accounts(
+async fn execute_change(
     context: &mut CommandSession<'_>,
-    preparation: &[String],
-    peers: &[accounts::ReplicationAccount],
+    change: &AccountChange,
+    peers: &[String],
 ) -> Result<(), SqlError> {
     let agent = context.agent;
-    let is_obsolete = |user: &str| is_obsolete_account(&agent.options, &agent.record_store, user);
-    accounts::reconcile_accounts(&mut context.session, preparation, peers, is_obsolete).await
+    let session = &mut *context.session;
+    match change {
+        AccountChange::All { preparation } => {
+            let peers = agent.replication_accounts(peers);
+            let is_obsolete =
+                |user: &str| is_obsolete_account(&agent.options, &agent.record_store, user);
+            accounts::reconcile_accounts(session, preparation, &peers, is_obsolete).await
+        }
+        AccountChange::Difference {
+            statements,
+            locked_users,
+        } => {
+            session.execute("SET SESSION sql_log_bin=0").await?;
+            let update = async {
+                for statement in statements {
+                    session.execute(statement).await?;
+                }
+                accounts::disconnect_users(session, locked_users).await
+            };
+            let updated = update.await;
+            session.execute("SET SESSION sql_log_bin=1").await?;
+            updated
+        }
+    }
 }
 
 /// Upper bound on ordinals (`spec.replicas` is at most 9).

@@ -8,6 +8,7 @@ use wire::{ReceiverState, ServerState};
 use crate::error::CommandError;
 use crate::operations::CommandSession;
 use crate::sql::accounts::{READER_USER, kill_connection};
+use crate::sql::applier;
 use crate::sql::session::column_text;
 
 const APPLIER_STOP_TIMEOUT: Duration = Duration::from_secs(4);
@@ -72,22 +73,32 @@ pub(crate) async fn ensure_receiver_stopped(
     Ok(context.observe().await?)
 }
 
-/// Kills the coordinator threads until `Replica_SQL_Running` is `No`.
+/// Kills the coordinator threads until `Replica_SQL_Running` is `No`. The workers first roll back
+/// their open transactions, which continues after a timeout.
 pub(crate) async fn stop_applier(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
-    let deadline = Instant::now() + APPLIER_STOP_TIMEOUT;
+    let started = Instant::now();
+    let deadline = started + APPLIER_STOP_TIMEOUT;
     loop {
         if is_stopped_on_all_channels(context, "Replica_SQL_Running").await? {
             context.observe().await?;
             return Ok(());
         }
         if Instant::now() >= deadline {
-            return Err(CommandError::failed("the replication applier did not stop"));
+            let changed = applier::changed_rows(&mut context.session).await;
+            return Err(CommandError::failed(match changed {
+                Some(rows) => format!(
+                    "the replication applier is rolling back an incomplete transaction \
+                     ({rows} rows left)"
+                ),
+                None => "the replication applier did not stop".to_owned(),
+            }));
         }
         let threads = context.session.query(COORDINATOR_QUERY).await?;
         for id in threads.iter().filter_map(|row| column_text(row, "id")) {
             kill_connection(&mut context.session, &id).await?;
         }
-        sleep(POLL_INTERVAL).await;
+        // Leave the CPU to a long rollback.
+        sleep(POLL_INTERVAL.max(started.elapsed() / 50)).await;
     }
 }
 

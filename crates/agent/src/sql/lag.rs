@@ -1,15 +1,10 @@
-//! Adds the details of a replica's lag, which are queried only while it lags.
+//! Corrects the lag that a standby cluster's replica reports.
 
 use wire::ReplicationStatus;
 
 use super::observe::{PollStart, QueryTimeout, query_text};
 use super::session::{Session, SqlError};
 
-const LAG_THRESHOLD_SECONDS: u64 = 10;
-const APPLIER_WAITS_QUERY: &str = "SELECT processlist_state AS lock_waited_for \
-     FROM performance_schema.threads \
-     WHERE name IN ('thread/sql/replica_worker', 'thread/sql/replica_sql') \
-     AND processlist_state LIKE 'Waiting for % lock' LIMIT 1";
 /// The time since the primary committed the newest transaction that the applier has started.
 const LAG_BEHIND_PRIMARY_QUERY: &str = "SELECT GREATEST(0, FLOOR(UNIX_TIMESTAMP(NOW(6)) - GREATEST( \
      MAX(UNIX_TIMESTAMP(applying_transaction_immediate_commit_timestamp)), \
@@ -33,9 +28,6 @@ pub(super) async fn refine(
             .and_then(|it| it.parse().ok())
             .unwrap_or(*lag)
             .min(*lag);
-    }
-    if *lag > LAG_THRESHOLD_SECONDS {
-        status.applier_waits = query_text(session, APPLIER_WAITS_QUERY, query_timeout).await?;
     }
     Ok(())
 }

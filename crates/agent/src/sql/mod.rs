@@ -1,6 +1,7 @@
 //! SQL access to the local mysqld: sessions, state queries and account management.
 
 pub(crate) mod accounts;
+pub(crate) mod applier;
 pub(crate) mod catalog;
 pub(crate) mod connection_reserve;
 mod lag;

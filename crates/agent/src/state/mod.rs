@@ -1,6 +1,7 @@
 //! State shared by the agent's tasks. Nothing here waits for mysqld, so the agent can publish its
 //! state and kill mysqld even when mysqld hangs.
 
+pub(crate) mod applier_progress;
 #[cfg(test)]
 mod baseline;
 pub(crate) mod hosts;

@@ -90,6 +90,7 @@ impl MysqldSlot {
                     || server.source != runtime.source
                     || server.external_replica_accounts != runtime.locked_external_accounts
                     || server.clients != runtime.clients
+                    || server.donating != runtime.is_donating
                     || server.warmup != Some(runtime.warmup)
                     || (server.app_ready && runtime.app.is_none())
             }
@@ -115,6 +116,7 @@ impl MysqldSlot {
         running: &RunningMysqld,
         observation: ServerObservation,
     ) {
+        let is_read_only = lock(&running.state).is_read_only(&observation);
         let ServerObservation {
             number,
             mut server,
@@ -142,13 +144,15 @@ impl MysqldSlot {
             .serving
             .filter(|serving| serving.may_have_skipped_acks(&server.semi_sync, runtime.no_tx));
         runtime.no_tx = server.semi_sync.no_tx;
-        server.read_only &= runtime.read_only;
+        server.read_only = is_read_only && runtime.read_only;
         server.app_ready = Credentials::is_current(runtime.app.as_ref(), app.as_ref());
         // Report the unlocked peers only if they did not change during the poll.
         server.unlocked_peers = server
             .unlocked_peers
             .filter(|open| runtime.peers.as_ref() == Some(open));
         runtime.applier_recovery.hide_transient_stop(&mut server);
+        runtime.applier.observe(&mut server, now);
+        server.donating = runtime.is_donating;
         server.clients = runtime.clients;
         server.warmup = Some(runtime.warmup);
         server.source.clone_from(&runtime.source);

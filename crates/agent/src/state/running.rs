@@ -14,8 +14,9 @@ use wire::{ServerState, source::SourceLink};
 use crate::mysqld::child::ChildProcess;
 use crate::mysqld::credentials::Credentials;
 use crate::sql::connection_reserve::ConnectionReserve;
-use crate::sql::observe::SourceHeartbeat;
+use crate::sql::observe::{ServerObservation, SourceHeartbeat};
 use crate::sql::session::{Login, Session};
+use crate::state::applier_progress::ApplierProgress;
 use crate::state::relay_log_sync::RelayLogSyncTracker;
 use crate::state::script_runs::ScriptRuns;
 use crate::state::strictness::WritablePrimary;
@@ -36,11 +37,12 @@ pub(crate) struct RunningMysqld {
     /// Connection and init scripts for MySQLDatabase and MySQLUser requests.
     pub(crate) sql_objects: tokio::sync::Mutex<(Session, ScriptRuns)>,
     pub(crate) poll_trigger: Notify,
+    pub(crate) accounts_postponed: Notify,
     pub(crate) standby_opened: Notify,
     pub(crate) comparison_trigger: Notify,
     pub(crate) binlog: Mutex<LiveBinlog>,
     pub(crate) state: Mutex<MysqldRuntimeState>,
-    /// Held while enabling or disabling source-side semi-sync.
+    /// Held while enabling or disabling source-side semi-sync, or relying on it being off.
     pub(crate) semi_sync_lock: tokio::sync::Mutex<()>,
     pub(crate) noop_writes: NoopWriteTracker,
     pub(super) observations: AtomicU64,
@@ -62,6 +64,7 @@ impl RunningMysqld {
             )),
             login,
             poll_trigger: Notify::new(),
+            accounts_postponed: Notify::new(),
             standby_opened: Notify::new(),
             comparison_trigger: Notify::new(),
             binlog: Mutex::default(),
@@ -99,6 +102,8 @@ pub(crate) struct MysqldRuntimeState {
     /// Peers with unlocked accounts. All others are locked and disconnected. `None` during a change
     /// or after a failed one.
     pub(crate) peers: Option<Vec<String>>,
+    /// Changed only with the command session.
+    pub(crate) account_window: Option<AccountWindow>,
     /// The peers of the init file or of the last successful change.
     pub(crate) last_applied_peers: Vec<String>,
     /// The application credentials that last logged in successfully.
@@ -116,6 +121,8 @@ pub(crate) struct MysqldRuntimeState {
     /// Accounts locked because an external replica used them to acknowledge commits.
     pub(crate) locked_external_accounts: Vec<String>,
     pub(crate) relay: RelayLogSyncTracker,
+    pub(crate) is_donating: bool,
+    pub(crate) applier: ApplierProgress,
     pub(crate) applier_recovery: ApplierRecovery,
     pub(super) no_tx: u64,
     pub(super) published: u64,
@@ -125,6 +132,19 @@ pub(crate) struct MysqldRuntimeState {
 }
 
 impl MysqldRuntimeState {
+    /// The variable reads as ON before the SET has taken effect (fact 9).
+    ///
+    /// An account window counts as read-only while `read_only` and `offline_mode` keep clients out,
+    /// because the operator kills a writable replica. Only an applier excuses an overdue one.
+    pub(crate) fn is_read_only(&self, observation: &ServerObservation) -> bool {
+        let server = &observation.server;
+        let is_in_window = self
+            .account_window
+            .is_some_and(|window| !window.is_overdue || server.replication.is_some());
+        let excludes_clients = observation.refuses_writes && server.offline;
+        self.read_only && (server.read_only || (is_in_window && excludes_clients))
+    }
+
     /// Whether the agent has opened this server, for clients or as a standby, and not closed it.
     pub(crate) fn is_open_primary(&self) -> bool {
         self.serving.is_some() && !self.read_only
@@ -173,6 +193,15 @@ impl MysqldRuntimeState {
         }
         self.source_heartbeat = heartbeat;
     }
+}
+
+/// The agent has turned off `super_read_only` to change accounts.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct AccountWindow {
+    pub(crate) was_offline: bool,
+    pub(crate) suspends_scheduler: bool,
+    /// An attempt to turn it on again has failed.
+    pub(crate) is_overdue: bool,
 }
 
 /// Whether the agent expects to restart a failed applier shortly.

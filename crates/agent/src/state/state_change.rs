@@ -2,13 +2,14 @@
 //! not listed here, including future ones, are significant.
 
 use gtid::GtidSet;
+use katazuke_core::replication::disruption::BEHIND_SECONDS;
 use katazuke_core::storage::disk_space::DiskSpace;
 use wire::{AgentState, BinlogPosition, MysqldState};
 
 /// The most urgent difference between two states.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum StateChange {
-    /// At most the client count, the lag or the free space within its level.
+    /// At most the client count, or the lag or free space within their levels.
     LoadStatistics,
     /// GTID sets or log positions advanced, or commits began or ceased to wait.
     ReplicationProgress,
@@ -40,8 +41,8 @@ fn clear_load_statistics(state: &mut AgentState) {
     if let MysqldState::Running { server } = &mut state.mysqld {
         server.clients = 0;
         if let Some(replication) = &mut server.replication {
-            replication.lag_seconds = None;
-            replication.applier_waits = None;
+            let is_behind = replication.lag_seconds >= Some(BEHIND_SECONDS);
+            replication.lag_seconds = is_behind.then_some(BEHIND_SECONDS);
         }
     }
 }
@@ -110,7 +111,8 @@ pub(crate) mod tests {
         let more = json!(format!("{UUID}:1-6"));
         for (pointer, value, expected) in [
             ("/clients", json!(9), LoadStatistics),
-            ("/replication/lag_seconds", json!(3), LoadStatistics),
+            ("/replication/lag_seconds", json!(4), LoadStatistics),
+            ("/replication/lag_seconds", json!(5), Significant),
             ("/replication/retrieved", more.clone(), ReplicationProgress),
             ("/binlog_end/offset", json!(9), ReplicationProgress),
             ("/semi_sync/waiting", json!(1), ReplicationProgress),

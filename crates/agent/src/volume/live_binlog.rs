@@ -14,7 +14,7 @@ use wire::{BinlogPosition, VolumeState, layout};
 
 use super::binlog::no_op::NoOpGtids;
 use super::binlog::{BinlogError, BinlogScan};
-use super::on_disk::{VolumeScanError, read_log_index};
+use super::on_disk::{VolumeScanError, read_log_index_tail};
 use super::scan_checkpoint::{self, Scans};
 
 #[derive(Debug, thiserror::Error)]
@@ -98,7 +98,12 @@ impl LiveBinlog {
     ) -> Result<(BinlogPosition, GtidSet), LiveBinlogError> {
         let with_version = |path: &PathBuf| (path.clone(), file_version(path));
         let index = with_version(&datadir.join(format!("{}.index", layout::BINLOG_BASENAME)));
-        let files = read_log_index(datadir, layout::BINLOG_BASENAME)?;
+        // A replica can have tens of thousands of files, and this runs at every poll.
+        let files = read_log_index_tail(
+            datadir,
+            layout::BINLOG_BASENAME,
+            |files| matches!(files, [_, .., oldest] if self.scans.contains_key(oldest)),
+        )?;
         let read_files = [index]
             .into_iter()
             .chain(files.last().map(with_version))

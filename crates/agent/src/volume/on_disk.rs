@@ -79,12 +79,12 @@ fn scan_datadir(
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(source) => return Err(failed(source)),
     }
-    let files = read_log_index(datadir, layout::BINLOG_BASENAME)?;
+    let files = read_log_index_tail(datadir, layout::BINLOG_BASENAME, |files| files.len() == 2)?;
     let mut binlog = GtidSet::default();
     let mut last_binlogs = Vec::new();
     let uuid = read_server_uuid(datadir)?;
     let mut no_ops = uuid.map(|uuid| known.no_op_gtids(uuid)).unwrap_or_default();
-    for path in files.iter().rev().take(2).rev() {
+    for path in &files {
         let (scan, summary) = scan_binlog(path, known.cached_scan(path))?;
         no_ops = scan.extend_no_ops(&no_ops);
         if last_binlogs.is_empty() {
@@ -164,17 +164,30 @@ pub(crate) fn read_log_index(
     datadir: &Path,
     basename: &str,
 ) -> Result<Vec<PathBuf>, VolumeScanError> {
+    read_log_index_tail(datadir, basename, |_| false)
+}
+
+/// Returns only the newest files, oldest first. `is_enough` gets those read so far, newest first.
+pub(super) fn read_log_index_tail(
+    datadir: &Path,
+    basename: &str,
+    is_enough: impl Fn(&[PathBuf]) -> bool,
+) -> Result<Vec<PathBuf>, VolumeScanError> {
     let name = format!("{basename}.index");
     // Try the index again last, in case the rename happened in between.
     for name in [&name, &format!("{name}_crash_safe"), &name] {
         let path = datadir.join(name);
         match fs::read_to_string(&path) {
             Ok(text) => {
-                return Ok(text
-                    .lines()
-                    .filter(|line| !line.is_empty())
-                    .map(|line| datadir.join(line.strip_prefix("./").unwrap_or(line)))
-                    .collect());
+                let mut files = Vec::new();
+                for line in text.lines().rev().filter(|line| !line.is_empty()) {
+                    files.push(datadir.join(line.strip_prefix("./").unwrap_or(line)));
+                    if is_enough(&files) {
+                        break;
+                    }
+                }
+                files.reverse();
+                return Ok(files);
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(source) => return Err(VolumeScanError::Read { path, source }),

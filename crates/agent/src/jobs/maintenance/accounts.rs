@@ -17,8 +17,8 @@ use crate::options::{ADMIN_PASSWORD_FILE, Options, READER_PASSWORD_FILE};
 use crate::sql::accounts::{
     ADMIN_USER, AGENT_USER, READER_USER, ReplicationAccount, is_replication_account,
 };
-use crate::sql::quote;
 use crate::sql::session::{Session, SqlError, column_text, column_texts};
+use crate::sql::{applier, quote};
 use crate::sql_objects::definers::DefinerGrants;
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
@@ -242,15 +242,19 @@ impl AccountMonitor<'_> {
         Ok(())
     }
 
-    /// The lag does not reveal a long statement that has just begun.
+    /// The lag does not reveal a long statement that has just begun or is partly received.
     async fn is_applier_busy(&mut self) -> Result<bool, SqlError> {
         let rows = self
             .session
             .query_without_timeout(BUSY_APPLIER_QUERY)
             .await?;
-        Ok(rows
-            .iter()
-            .any(|row| column_text(row, "timed_out").as_deref() == Some("1")))
+        let timed_out = |row| column_text(row, "timed_out").as_deref() == Some("1");
+        if rows.iter().any(timed_out) {
+            return Ok(true);
+        }
+        // A primary does not wait for its applier.
+        let is_primary = lock(&self.running.state).is_open_primary();
+        Ok(!is_primary && applier::is_busy(&mut self.session, CHECK_INTERVAL).await?)
     }
 
     async fn restore(&mut self) -> Result<(), CommandError> {

@@ -2,7 +2,9 @@
 //! neither the others nor polling.
 
 pub(crate) mod accounts;
+mod binlog_rotation;
 pub(crate) mod events;
+mod postponed_accounts;
 mod warnings;
 
 use std::{sync::Arc, time::Duration};
@@ -27,6 +29,8 @@ pub(crate) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
     }
     tokio::join!(
         accounts::run(agent, running),
+        postponed_accounts::run(agent, running),
+        binlog_rotation::run(agent, running),
         events::run(agent, running),
         warnings::run(&agent.published, &agent.notices, running),
         standby::monitor::run(agent, running),

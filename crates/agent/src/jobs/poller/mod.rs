@@ -3,6 +3,7 @@
 //! the receiver, and an audit every few seconds covers the rest.
 
 mod connection_reserve;
+mod donation;
 mod plan;
 
 use std::{sync::Arc, time::Duration};
@@ -18,6 +19,7 @@ use crate::jobs::semisync::unblock::{
 use crate::operations::drift::{desired_variables, find_drift};
 use crate::operations::loss_detection;
 use crate::options::Options;
+use crate::sql::applier::find_lock_wait;
 use crate::sql::observe::{self, QueryTimeout, SessionCounters, observe};
 use crate::sql::probe::{ProbeScope, probe};
 use crate::sql::session::{Session, SqlError};
@@ -27,6 +29,7 @@ use crate::state::record_store::RecordStore;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
 use crate::util::schedule::{TICK, next_tick};
+use donation::DonationDetector;
 use plan::{AUDIT_INTERVAL, PAUSE_CHECK_INTERVAL, Pace, PauseDetector, PollInputs, PollStep};
 
 const ACTIVE_POLL_INTERVAL: Duration = Duration::from_millis(150);
@@ -52,6 +55,7 @@ pub(super) struct Poller<'a> {
     stall: CommitStallDetector,
     former_source: FormerSourceTimer,
     pause: PauseDetector,
+    donation: DonationDetector,
     /// The last observation, and its number of connected semi-sync replicas.
     observed: Option<(ServerState, u32)>,
     /// The last observation equaled the one before, and showed no unfinished work.
@@ -75,6 +79,7 @@ impl<'a> Poller<'a> {
             stall: CommitStallDetector::default(),
             former_source: FormerSourceTimer::default(),
             pause: PauseDetector::default(),
+            donation: DonationDetector::default(),
             observed: None,
             is_settled: false,
             fingerprint: None,
@@ -110,6 +115,7 @@ impl<'a> Poller<'a> {
             PollStep::Skip => false,
         };
         if must_observe {
+            self.check_applier_locks().await;
             self.observe().await?;
         }
         Ok(())
@@ -211,8 +217,7 @@ impl<'a> Poller<'a> {
         observation.server.semi_sync.stalled = self.stall.is_stalled(&observation.server);
         let (serving, is_writable) = {
             let runtime = lock(&running.state);
-            // The variable reads as ON before the SET has taken effect (fact 9).
-            observation.server.read_only &= runtime.read_only;
+            observation.server.read_only = runtime.is_read_only(&observation);
             (runtime.serving, runtime.is_writable_primary())
         };
         let has_drifted =
@@ -236,6 +241,10 @@ impl<'a> Poller<'a> {
         )
         .await?;
         let server = server.clone();
+        if is_audit {
+            let is_donating = self.donation.check(session, sessions).await?;
+            lock(&running.state).is_donating = is_donating;
+        }
         agent.mysqld_slot.publish_observation(running, observation);
         self.record_observation(server, sessions.ackers);
         // No dump thread can start or end without changing one of the counters.
@@ -265,6 +274,22 @@ impl<'a> Poller<'a> {
             self.next_audit = Instant::now() + AUDIT_INTERVAL.saturating_sub(TICK / 2);
         }
         Ok(())
+    }
+
+    async fn check_applier_locks(&mut self) {
+        let now = Instant::now().into_std();
+        if !lock(&self.running.state).applier.is_lock_check_due(now) {
+            return;
+        }
+        // This detail must not keep the server's state from being published.
+        let wait = find_lock_wait(&mut self.session, QueryTimeout::Unlimited)
+            .await
+            .inspect_err(|error| tracing::warn!(%error, "failed to read the applier's locks"))
+            .unwrap_or_default();
+        let now = Instant::now().into_std();
+        lock(&self.running.state)
+            .applier
+            .record_lock_wait(wait, now);
     }
 
     fn record_observation(&mut self, server: ServerState, ackers: u32) {

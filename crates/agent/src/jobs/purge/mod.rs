@@ -2,6 +2,7 @@
 //! this also works without an operator. Relay logs are bounded by `relay_log_space_limit`.
 
 mod archiver;
+mod file_sizes;
 mod plan;
 
 use std::{
@@ -9,7 +10,7 @@ use std::{
     fs::{self, File},
     io,
     path::PathBuf,
-    sync::Arc,
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
@@ -30,6 +31,7 @@ use crate::volume::binlog::read_previous_gtids;
 use crate::volume::disk_space::read_disk_space;
 use crate::volume::live_binlog::file_number;
 use crate::volume::on_disk::read_log_index;
+use file_sizes::FileSizes;
 use plan::{AppliedGtids, Hold, Pressure, excess_files, plan_purge};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -69,6 +71,7 @@ pub(crate) async fn monitor_log_space(agent: Arc<Agent>) {
         agent,
         warning_expiry: BTreeMap::new(),
         has_excess: false,
+        sizes: Arc::default(),
     };
     let mut free_bytes = 0;
     let mut changes = purger.agent.published.server_changes();
@@ -121,6 +124,13 @@ struct BinlogPurger {
     warning_expiry: BTreeMap<&'static str, Instant>,
     /// The last check found binlogs to purge.
     has_excess: bool,
+    sizes: Arc<Mutex<LogSizes>>,
+}
+
+#[derive(Default)]
+struct LogSizes {
+    binlogs: FileSizes,
+    relay_logs: FileSizes,
 }
 
 impl BinlogPurger {
@@ -130,7 +140,9 @@ impl BinlogPurger {
         server: &ServerState,
     ) -> Result<(), CommandError> {
         let agent = Arc::clone(&self.agent);
-        let reading = tokio::task::spawn_blocking(move || read_excess(&agent.options)).await;
+        let sizes = Arc::clone(&self.sizes);
+        let read = move || read_excess(&agent.options, &mut lock(&sizes));
+        let reading = tokio::task::spawn_blocking(read).await;
         let excess = reading
             .unwrap_or_else(|error| Err(error.into()))
             .map_err(failed_to("read the binlogs"))?;
@@ -276,7 +288,7 @@ struct ExcessBinlogs {
     critical: usize,
 }
 
-fn read_excess(options: &Options) -> io::Result<ExcessBinlogs> {
+fn read_excess(options: &Options, known: &mut LogSizes) -> io::Result<ExcessBinlogs> {
     // A game day's ballast must not cost binlogs. It may appear or vanish during the check.
     let ballast = || fs::metadata(options.ballast_path()).map_or(0, |file| file.len());
     let ballast_before = ballast();
@@ -286,13 +298,10 @@ fn read_excess(options: &Options) -> io::Result<ExcessBinlogs> {
     }
     let free_bytes = free_bytes.saturating_add(ballast_before.max(ballast()));
     // The applier will copy the relay logs to the binlogs while the receiver refills them.
-    let free_bytes = free_bytes.saturating_sub(relay_log_bytes(options));
+    let free_bytes = free_bytes.saturating_sub(relay_log_bytes(options, &mut known.relay_logs));
     let paths =
         read_log_index(&options.datadir, layout::BINLOG_BASENAME).map_err(io::Error::other)?;
-    let sizes: Vec<u64> = paths
-        .iter()
-        .map(|path| fs::metadata(path).map_or(0, |file| file.len()))
-        .collect();
+    let sizes = known.binlogs.read(&paths);
     let count = excess_files(&sizes, free_bytes, Pressure::High).min(BATCH_FILES_MAX);
     let previous = |path| read_previous_gtids(File::open(path)?).map_err(io::Error::other);
     let gtids = paths
@@ -309,10 +318,9 @@ fn read_excess(options: &Options) -> io::Result<ExcessBinlogs> {
     })
 }
 
-fn relay_log_bytes(options: &Options) -> u64 {
+fn relay_log_bytes(options: &Options, sizes: &mut FileSizes) -> u64 {
     let paths = read_log_index(&options.datadir, layout::RELAY_LOG_BASENAME).unwrap_or_default();
-    let files = paths.iter().filter_map(|path| fs::metadata(path).ok());
-    files.map(|file| file.len()).sum()
+    sizes.read(&paths).iter().sum()
 }
 
 async fn query_applied(options: &Options, server: &ServerState, stored: Topology) -> AppliedGtids {

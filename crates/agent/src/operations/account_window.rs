@@ -1,0 +1,88 @@
+//! Opens and closes the window in which a read-only server accepts account statements.
+//! `super_read_only` rejects them for all users, so it is off meanwhile, and `read_only` and
+//! `offline_mode` keep clients out.
+//!
+//! Turning it on again waits for the applier's current statements. If that times out, the window is
+//! overdue: the server stays offline, and cannot be promoted, until a later attempt succeeds.
+
+use super::CommandSession;
+use crate::error::CommandError;
+use crate::sql::session::SqlError;
+use crate::state::running::{AccountWindow, RunningMysqld};
+use crate::util::lock;
+
+/// A clone or a former primary has enabled events.
+const RUNNABLE_EVENTS_QUERY: &str = "SELECT 1 FROM information_schema.events \
+     WHERE status='ENABLED' AND @@global.event_scheduler='ON' LIMIT 1";
+
+/// [`close`] must follow, even after an error.
+pub(super) async fn open(context: &mut CommandSession<'_>) -> Result<(), SqlError> {
+    let was_offline = context.observe().await?.offline;
+    // Disabling `super_read_only` restarts the event scheduler, and `read_only` does not stop an
+    // event with a privileged definer from writing an errant transaction.
+    let events = context.session.query(RUNNABLE_EVENTS_QUERY).await?;
+    let suspends_scheduler = !events.is_empty();
+    lock(&context.running.state).account_window = Some(AccountWindow {
+        was_offline,
+        suspends_scheduler,
+        is_overdue: false,
+    });
+    if suspends_scheduler {
+        context.execute("SET GLOBAL event_scheduler=OFF").await?;
+    }
+    if !was_offline {
+        context.execute("SET GLOBAL offline_mode=ON").await?;
+    }
+    context.execute("SET GLOBAL read_only=ON").await?;
+    context.execute("SET GLOBAL super_read_only=OFF").await
+}
+
+/// Does nothing if no window is open. After an error, a background job repeats it.
+pub(crate) async fn close(context: &mut CommandSession<'_>) -> Result<(), SqlError> {
+    let Some(window) = lock(&context.running.state).account_window else {
+        return Ok(());
+    };
+    let result = restore_variables(context, window).await;
+    lock(&context.running.state).account_window = result.is_err().then_some(AccountWindow {
+        is_overdue: true,
+        ..window
+    });
+    if result.is_err() {
+        context.running.accounts_postponed.notify_one();
+    }
+    result
+}
+
+async fn restore_variables(
+    context: &mut CommandSession<'_>,
+    window: AccountWindow,
+) -> Result<(), SqlError> {
+    // A late attempt must not stop the writes of a primary.
+    if !(window.is_overdue && lock(&context.running.state).is_open_primary()) {
+        // The wait holds up the other applier workers, and a fence.
+        context.execute("SET SESSION lock_wait_timeout=1").await?;
+        let result = context.execute("SET GLOBAL super_read_only=ON").await;
+        context.execute("SET SESSION lock_wait_timeout=5").await?;
+        result?;
+    }
+    if window.suspends_scheduler {
+        context.execute("SET GLOBAL event_scheduler=ON").await?;
+    }
+    // After a delay, only the operator knows whether the server may still serve reads.
+    if !window.was_offline && !window.is_overdue {
+        context.execute("SET GLOBAL offline_mode=OFF").await?;
+    }
+    // Supersedes any poll that read the variables during the window.
+    context.observe().await.map(drop)
+}
+
+/// A precondition of client access.
+pub(crate) fn require_closed(running: &RunningMysqld) -> Result<(), CommandError> {
+    if lock(&running.state).account_window.is_some() {
+        return Err(CommandError::wrong_state(
+            "the replica stays offline until its applier finishes the current statement, because \
+             super_read_only must be restored after an account change",
+        ));
+    }
+    Ok(())
+}
