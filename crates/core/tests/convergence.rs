@@ -273,7 +273,8 @@ fn switchover_to_stalled_applier_bounds_write_downtime() {
         .filter(|pair| pair[1] > pair[0] + 1)
         .count()
         + 1;
-    assert!(attempts == 3 && downtime.len() <= 3 * 10, "{downtime:?}");
+    // By the time of a retry, the GTIDs show that the targets are behind.
+    assert!(attempts == 1 && downtime.len() <= 10, "{downtime:?}");
     world.stall_appliers(false);
     world.run_until(|world| world.is_stopped(0) && world.accepts_writes());
 }

@@ -101,6 +101,7 @@ fn advance(observed: &mut Observed, milliseconds: u64) {
         (holds.disk_full, &mut waits.disk_full_milliseconds),
         (holds.misrouted.is_some(), &mut waits.misrouted_milliseconds),
         (holds.frozen.is_some(), &mut waits.frozen_milliseconds),
+        (holds.overtaken.is_some(), &mut waits.overtaken_milliseconds),
     ] {
         timers.extend(is_running.then_some(timer));
     }

@@ -159,6 +159,14 @@ impl Render for PendingChange {
                 "{} is running with an outdated spec and will be restarted.",
                 observed.name(*instance)
             ),
+            Self::RestartWaits(instance) => format!(
+                "The rolling update is waiting to restart {}.",
+                observed.name(*instance)
+            ),
+            Self::RestartByHand(instance) => format!(
+                "To accept that and restart it now, delete Pod {}.",
+                observed.name(*instance)
+            ),
             Self::RestartAfterUnfence { instance, fenced } => format!(
                 "{} is running with an outdated spec and will be restarted after {} is \
                  unfenced.",

@@ -100,6 +100,9 @@ fn lag_effect(name: &str, effect: LagEffect) -> String {
              (spec.maxReplicaLagSeconds is {limit}).",
             limit / 2
         ),
+        LagEffect::OutOfServiceForLock => format!(
+            "{name} is out of the replica Service because reads would queue behind its applier."
+        ),
         LagEffect::NoFresherReplica { limit } => format!(
             "Replication lag on {name} exceeds {limit} s, so it serves stale reads. It stays in \
              the replica Service because no replica is within spec.maxReplicaLagSeconds."

@@ -26,6 +26,9 @@ impl Render for PrimaryFailure {
             Self::MysqldExited => {
                 format!("mysqld on the primary {primary} has exited, which interrupts service.")
             }
+            Self::SlowStart => format!(
+                "mysqld on the primary {primary} is still starting, and a replica is ready to take over."
+            ),
             Self::DataLost(uuid) => format!(
                 "The primary {primary} has lost its data, which interrupts service. Its volume no \
                  longer contains server {uuid}."
@@ -116,8 +119,8 @@ impl Render for PrimaryReason {
             ),
             Self::ResumingBeforeReplicas { lag_seconds } => format!(
                 "The primary {primary} is restarting in place because a failover would have to \
-                 wait for the replication applier. Every candidate is stopped or at least \
-                 {lag_seconds} s behind."
+                 wait for the replication applier. The best candidate is at least {lag_seconds} s \
+                 behind. Whichever is ready first serves."
             ),
             Self::CannotResume(blocker) => format!(
                 "{primary} cannot be restarted as primary: {}.",

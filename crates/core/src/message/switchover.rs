@@ -49,7 +49,7 @@ impl Render for SwitchoverBlocker {
         let primary = primary_name(observed);
         match self {
             Self::RetryBackoff { seconds } => format!(
-                "the last attempt timed out. Either a long transaction or lock on {primary} kept \
+                "the last attempt was aborted. Either a long transaction or lock on {primary} kept \
                  it from becoming read-only, or the target did not catch up. See the \
                  TransitionAborted event. The operator retries within {seconds} s."
             ),
@@ -61,6 +61,14 @@ impl Render for SwitchoverBlocker {
                 format!("{} is not a semi-sync replica.", observed.name(*target))
             }
             Self::NoAckers => "there is no semi-sync replica.".to_owned(),
+            Self::ReceiveBacklog(replicas) => format!(
+                "{} must first receive a backlog of transactions.",
+                observed.names(replicas.iter().copied())
+            ),
+            Self::Warming(target) => format!(
+                "{} is loading the working set of {primary} into its buffer pool.",
+                observed.name(*target)
+            ),
             Self::NoCandidate(defects) => format!(
                 "no target is ready for promotion.{}",
                 details(observed, "is not ready", defects)

@@ -33,6 +33,7 @@ pub use desired::{
     ScaleDownPolicy, Spec, SwitchoverRequest, WaitDurations,
 };
 pub use drift::SettingDrift;
+pub(crate) use parsed::is_table_lock_wait;
 pub use parsed::{
     Job, JobKind, RejectedCommand, RejectedKind, ReplicationError, ReplicationErrorKind,
 };
@@ -422,6 +423,15 @@ impl Observed {
         self.instances
             .get(&ordinal)
             .and_then(|instance| instance.agent.present())
+    }
+
+    /// Whether the agent's last rejected command was of this kind.
+    pub(crate) fn has_rejected(&self, ordinal: Ordinal, kind: RejectedKind) -> bool {
+        let rejection = self
+            .instances
+            .get(&ordinal)
+            .and_then(|it| it.rejection.as_ref());
+        rejection.is_some_and(|rejection| rejection.kind == kind)
     }
 
     /// Whether the instance's agent reports a full volume.

@@ -72,6 +72,11 @@ impl ReplicationError {
     }
 }
 
+/// Whether a thread state is a wait for a metadata lock or a table flush.
+pub(crate) fn is_table_lock_wait(state: &str) -> bool {
+    state.ends_with("metadata lock") || state.ends_with("table flush")
+}
+
 /// An agent's running background job.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Job {
@@ -126,6 +131,8 @@ pub enum RejectedKind {
     DropArchive,
     Freeze,
     TruncateBinlog,
+    UnblockApplier,
+    Warm,
     Other,
 }
 
@@ -136,6 +143,8 @@ impl RejectedCommand {
             "DropArchive" => RejectedKind::DropArchive,
             "Freeze" => RejectedKind::Freeze,
             "Trim" => RejectedKind::TruncateBinlog,
+            "UnblockApplier" => RejectedKind::UnblockApplier,
+            "Warm" => RejectedKind::Warm,
             _ => RejectedKind::Other,
         };
         Self {

@@ -54,7 +54,7 @@ pub struct Server {
 }
 
 /// The progress of loading the primary's working set into the buffer pool.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Warmup {
     Pending,
     Running,

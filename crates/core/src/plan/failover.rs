@@ -43,13 +43,14 @@
 use super::PlanBuilder;
 use crate::action::AgentCommand;
 use crate::message::Render;
-use crate::observed::{Mysqld, Observed};
+use crate::observed::{Agent, Mysqld, Observed};
 use crate::reason::DemotionCause;
 use crate::record::{FormerPrimary, Member, Record, Transition, TransitionPhase, TransitionType};
+use crate::replication::clean_shutdown::resumes_after_shutdown;
 use crate::replication::election::{Candidate, Election, elect};
 use crate::replication::primary_health::{
-    FailureVerdict, PrimaryState, check_failover_possible, check_restart_in_place,
-    classify_primary, detect_failure, unreplicated_commits_reason,
+    FailureVerdict, check_failover_possible, check_restart_in_place, detect_failure,
+    unreplicated_commits_reason,
 };
 use crate::replication::replica_state::RESTART_AFTER_MILLISECONDS;
 use crate::replication::semisync::{
@@ -154,12 +155,19 @@ pub(super) fn fence_all(
     // Safety does not depend on this command, but it ends the sessions that still use the old
     // primary.
     if let Some(primary) = &observed.record.primary
-        && observed
-            .agent(primary.ordinal)
-            .is_some_and(|agent| agent.self_fenced.is_none_or(|at| at < transition.since))
+        && observed.agent(primary.ordinal).is_some_and(|agent| {
+            may_have_sessions(agent) && agent.self_fenced.is_none_or(|at| at < transition.since)
+        })
     {
         steps.send(observed, primary.ordinal, AgentCommand::FenceSelf);
     }
+}
+
+/// False during a start and an orderly stop, when mysqld is read-only and offline. Killing it then
+/// would only cause a crash recovery.
+fn may_have_sessions(agent: &Agent) -> bool {
+    let is_stopping = agent.terminating && agent.orderly_stop.is_some();
+    agent.mysqld != Mysqld::Starting && !is_stopping
 }
 
 fn run_election(
@@ -177,7 +185,10 @@ fn run_election(
             if is_failover_slow(observed) {
                 // A primary that returns with mysqld running is stopped, so that it can be checked.
                 fence_candidates(observed, transition, steps);
+                // A stopped member may be ready sooner, and the new primary needs its ACKs.
+                steps.extend(super::primary::start_members(observed));
             }
+            steps.extend(super::appliers::start_stopped(observed));
             if observed
                 .agent(ordinal)
                 .is_some_and(|agent| agent.job.is_none())
@@ -244,7 +255,7 @@ fn record_new_primary(observed: &Observed, candidate: &Candidate) -> Option<Reco
 /// start the same failover again.
 fn may_abort(observed: &Observed, primary: &Member) -> bool {
     let alive = detect_failure(observed, primary) == FailureVerdict::None;
-    let clean = classify_primary(observed, primary) == PrimaryState::Down { clean: true };
+    let clean = resumes_after_shutdown(observed, primary);
     let resumes = clean || check_failover_possible(observed).is_err();
     alive || (resumes && check_restart_in_place(observed, primary).is_ok())
 }

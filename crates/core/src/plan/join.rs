@@ -152,7 +152,7 @@ fn plan_replica(
                 source: primary.ordinal,
                 source_uuid: primary.uuid,
                 within: allowed_gtids(observed, server),
-                acknowledge: false,
+                acknowledge: may_connect_with_acks(observed, ordinal),
             };
             steps.send(observed, ordinal, command);
         }
@@ -217,6 +217,18 @@ fn plan_replica(
         | ReplicaState::Draining
         | ReplicaState::Acker => {}
     }
+}
+
+/// Whether a member attaches to a new primary with ACKs on, instead of connecting twice while writes
+/// wait. It is recorded in this identity, so `Admit` would follow under the same version (R3).
+fn may_connect_with_acks(observed: &Observed, ordinal: Ordinal) -> bool {
+    let member = observed.record.acker(ordinal);
+    observed.record.is_promoting()
+        && member
+            .zip(observed.agent(ordinal))
+            .is_some_and(|(member, agent)| {
+                agent.uuid() == Some(member.uuid) && agent.incarnation == member.incarnation
+            })
 }
 
 /// Whether this is the old primary of a promotion in progress, which must reject logins.

@@ -2,6 +2,7 @@
 //! absent, and an election requires the `Fenced` proof.
 
 mod adopt;
+mod appliers;
 mod bootstrap;
 mod durability;
 mod empty_transactions;
@@ -187,6 +188,8 @@ fn plan_running_primary(observed: &Classified<'_>) -> PlanBuilder {
     steps.extend(primary::maintain_primary(observed));
     steps.extend(join::plan_replicas(observed));
     steps.extend(settings::revert_drift(observed));
+    steps.extend(appliers::unblock(observed));
+    steps.extend(switchover::warm_target(observed));
     steps.extend(pods::rolling_restart(observed));
     steps
 }
@@ -207,13 +210,13 @@ impl PlanBuilder {
 
     fn send(&mut self, observed: &Observed, to: Ordinal, command: AgentCommand) {
         let uuid = observed.agent(to).and_then(Agent::command_uuid);
-        self.actions.push(Action::SendCommand { to, uuid, command });
+        self.push(Action::SendCommand { to, uuid, command });
     }
 
-    /// A Pod is deleted once, for the first reason that is found.
+    /// Each action is taken once. A Pod is deleted for the first reason that is found.
     fn push(&mut self, action: Action) {
-        let is_duplicate =
-            matches!(&action, Action::DeletePod { ordinal, .. } if self.deletes_pod(*ordinal));
+        let is_duplicate = self.actions.contains(&action)
+            || matches!(&action, Action::DeletePod { ordinal, .. } if self.deletes_pod(*ordinal));
         if !is_duplicate {
             self.actions.push(action);
         }

@@ -7,9 +7,8 @@ use crate::observed::{Mysqld, Observed, Pod, Seen};
 use crate::reason::PodDeletionCause;
 use crate::record::Ordinal;
 use crate::replication::classified::Classified;
-use crate::replication::rollout::{other_replicas_healthy, outdated_pods};
+use crate::replication::rollout::{next_restart, outdated_pods};
 use crate::requests::adoption::{is_adopting_volumes, newest_volume_generation};
-use crate::storage::terminating_pvc;
 
 /// Creates Pods for required instances, including recorded members beyond `spec.replicas`. Waits
 /// while the agent of a force-deleted Pod still responds.
@@ -91,14 +90,9 @@ pub(super) fn rolling_restart(observed: &Classified<'_>) -> PlanBuilder {
     }
     let primary = observed.record.primary_ordinal();
     let is_single = observed.spec.replicas == 1;
-    // A surplus Pod would not be recreated, so its volume could no longer be compared.
-    let mut staying = outdated_pods(observed).filter(|(ordinal, _)| !observed.is_surplus(*ordinal));
-    let next = staying.find(|(ordinal, _)| {
-        (Some(*ordinal) != primary || is_single)
-            && !terminating_pvc::is_pod_protected(observed, *ordinal)
-    });
-    if let Some((ordinal, pod)) = next
-        && other_replicas_healthy(observed, ordinal)
+    if let Some((next, Ok(()))) = next_restart(observed)
+        && (Some(next) != primary || is_single)
+        && let Some((ordinal, pod)) = outdated_pods(observed).find(|(it, _)| *it == next)
     {
         steps.push(delete_pod(ordinal, pod, PodDeletionCause::Outdated));
     }

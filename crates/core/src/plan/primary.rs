@@ -41,13 +41,14 @@ pub(super) fn resume(observed: &Classified<'_>) -> PlanBuilder {
             steps.extend(start_members(observed));
         }
     }
+    steps.extend(super::appliers::race_starting_primary(observed));
     steps.extend(super::pods::rolling_restart(observed));
     steps
 }
 
 /// Starts the members. Their receivers stay stopped until the primary runs and they have been
 /// compared with it (section 11).
-fn start_members(observed: &Observed) -> PlanBuilder {
+pub(super) fn start_members(observed: &Observed) -> PlanBuilder {
     let mut steps = PlanBuilder::default();
     for member in &observed.record.ackers {
         let Some(agent) = observed.agent(member.ordinal) else {
@@ -142,8 +143,8 @@ fn prepare_for_writes(
             // A primary that rejects logins can be labeled before it accepts writes.
             steps.send(observed, primary.ordinal, AgentCommand::CloseReads);
         }
-        // Replicas may attach meanwhile, because promotion does not change the binlog. Their ACKs
-        // must wait for source semi-sync. A writable former primary is killed immediately.
+        // Replicas may attach meanwhile, because promotion does not change the binlog. A writable
+        // former primary is killed immediately.
         let others = replica_steps.actions.into_iter();
         steps
             .actions

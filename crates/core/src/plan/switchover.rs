@@ -3,8 +3,8 @@
 
 use super::{PlanBuilder, failover};
 use crate::action::AgentCommand;
-use crate::observed::{ClientAccess, Observed, Server};
-use crate::reason::DemotionCause;
+use crate::observed::{ClientAccess, Observed, Server, Warmup};
+use crate::reason::{DemotionCause, SwitchoverBlocker};
 use crate::record::{FormerPrimary, Record, Transition, TransitionPhase, TransitionType};
 use crate::replication::classified::Classified;
 use crate::replication::no_op_gtids::{required_gtids, shared_gtids};
@@ -17,7 +17,7 @@ use crate::replication::switchover::freeze::{
     is_primary_terminating,
 };
 use crate::replication::switchover::{
-    check_retry_interval, is_user_request, pending_switchover, select_target,
+    PendingSwitchover, check_retry_interval, is_user_request, pending_switchover, select_target,
 };
 use crate::requests::switchover_request;
 
@@ -68,8 +68,25 @@ pub(super) fn begin(observed: &Classified<'_>) -> Option<Record> {
     })
 }
 
+/// Starts the warm-up for which a switchover waits.
+pub(super) fn warm_target(observed: &Classified<'_>) -> PlanBuilder {
+    let mut steps = PlanBuilder::default();
+    if let Some(pending) = pending_switchover(observed)
+        && let Err(SwitchoverBlocker::Warming(target)) = select_target(observed, &pending)
+        && observed.server(target).and_then(|it| it.warmup) == Some(Warmup::Pending)
+        && let Some(primary) = &observed.record.primary
+    {
+        let command = AgentCommand::Warm {
+            source: primary.ordinal,
+            source_uuid: primary.uuid,
+        };
+        steps.send(observed, target, command);
+    }
+    steps
+}
+
 /// Freezes the primary, fences the members and records the new primary (so-3, so-4).
-pub(super) fn plan(observed: &Observed) -> PlanBuilder {
+pub(super) fn plan(observed: &Classified<'_>) -> PlanBuilder {
     let mut steps = PlanBuilder::default();
     let record = &observed.record;
     let (Some(transition), Some(primary)) = (&record.transition, &record.primary) else {
@@ -101,7 +118,9 @@ pub(super) fn plan(observed: &Observed) -> PlanBuilder {
     let Some(server) = observed.primary_server() else {
         return steps;
     };
-    if is_freeze_rejected(observed, transition, primary.ordinal) {
+    if is_freeze_rejected(observed, transition, primary.ordinal)
+        && !may_retry_freeze(observed, transition)
+    {
         steps.set_record(Some(abort_switchover(observed, transition)));
         return steps;
     }
@@ -115,6 +134,19 @@ pub(super) fn plan(observed: &Observed) -> PlanBuilder {
         );
     }
     steps
+}
+
+/// A terminating primary rejects the freeze while a session that it has ended rolls back. It keeps
+/// serving meanwhile, so the switchover stays open for as long as its target is valid.
+fn may_retry_freeze(observed: &Classified<'_>, transition: &Transition) -> bool {
+    let primary = transition.from.and_then(|from| observed.agent(from));
+    let same_target = PendingSwitchover {
+        id: transition.id.clone(),
+        to: transition.to,
+        warms_target: false,
+    };
+    primary.is_some_and(|agent| agent.keeps_serving)
+        && select_target(observed, &same_target).is_ok()
 }
 
 /// Starts a normal failover if the primary fails before the members are fenced.

@@ -48,6 +48,8 @@ pub enum ServingReason {
 pub enum PendingChange {
     RollingUpdate { outdated: usize },
     Restart(Ordinal),
+    RestartWaits(Ordinal),
+    RestartByHand(Ordinal),
     RestartAfterUnfence { instance: Ordinal, fenced: Ordinal },
     PodRecreation(Ordinal),
     RequiredAcks { desired: u32, ackers: usize },

@@ -46,6 +46,7 @@ pub enum InstanceReason {
 pub enum LagEffect {
     StaleReads { seconds: u64 },
     OutOfService { limit: u64 },
+    OutOfServiceForLock,
     NoFresherReplica { limit: u64 },
 }
 

@@ -41,6 +41,8 @@ pub enum SwitchoverBlocker {
     Unsafe(FailoverBlocker),
     TargetNotAcker(Ordinal),
     NoAckers,
+    ReceiveBacklog(Vec<Ordinal>),
+    Warming(Ordinal),
     NoCandidate(Vec<(Ordinal, CandidateDefect)>),
 }
 

@@ -64,7 +64,7 @@ fn is_receiving_copy(observed: &Observed, ordinal: Ordinal) -> bool {
 }
 
 /// Whether a commit that depended on this replica would wait for it to receive older ones.
-fn has_receive_backlog(observed: &Observed, ordinal: Ordinal) -> bool {
+pub(crate) fn has_receive_backlog(observed: &Observed, ordinal: Ordinal) -> bool {
     observed.server(ordinal).is_some_and(|server| {
         server
             .replication

@@ -69,22 +69,26 @@ pub fn elect(observed: &Observed, fenced: &Fenced) -> Election {
         .collect();
     holders.sort_by_key(|holder| {
         let backlog = gtids.subtract(&holder.executed).count();
-        let ordinal = holder.member.ordinal;
-        let server = observed.server(ordinal);
-        (
-            server.is_some_and(|server| server.filtered.is_some()),
-            holder.version.is_none(),
-            // An older server cannot replicate from a newer one.
-            holder.version,
-            observed.is_disk_full(ordinal),
-            backlog > SMALL_BACKLOG_MAX,
-            // A manually fenced primary would need another switchover.
-            observed.is_fence_requested(ordinal),
-            backlog,
-            ordinal,
-        )
+        rank(observed, holder.member.ordinal, backlog)
     });
     choose_candidate(observed, fenced, &holders, &gtids)
+}
+
+/// Orders the members that hold everything; the lowest is elected.
+pub(crate) fn rank(observed: &Observed, ordinal: Ordinal, backlog: u128) -> impl Ord + use<> {
+    let server = observed.server(ordinal);
+    (
+        server.is_some_and(|server| server.filtered.is_some()),
+        server.is_none(),
+        // An older server cannot replicate from a newer one.
+        server.map(|server| server.version),
+        observed.is_disk_full(ordinal),
+        backlog > SMALL_BACKLOG_MAX,
+        // A manually fenced primary would need another switchover.
+        observed.is_fence_requested(ordinal),
+        backlog,
+        ordinal,
+    )
 }
 
 /// The largest received set; `None` if there are no members or their sets have diverged.

@@ -3,17 +3,17 @@
 //! primary.
 
 use crate::observed::{
-    Agent, BinlogSummary, Mysqld, Observed, ReceiverState, ReplicationErrorKind, Seen, Server,
-    Volume,
+    Agent, Mysqld, Observed, ReceiverState, ReplicationErrorKind, Seen, Server, Volume,
 };
 use crate::reason::{ContactFailure, FailoverBlocker, PrimaryFailure, ResumeBlocker};
 use crate::record::{Member, Ordinal};
+use crate::replication::clean_shutdown::was_clean_shutdown;
 use crate::replication::no_op_gtids::required_gtids;
 use crate::replication::semisync::{
     attached_ackers, epoch_has_no_acked_commits, fencing_quorum, intact_member_agent,
     replica_ordinals, verify_replica,
 };
-use crate::replication::slow_failover::isolated_primary_failure;
+use crate::replication::slow_failover::{isolated_primary_failure, slow_start_failure};
 use crate::replication::stale_volume::stale_volume_reason;
 use crate::storage::disk_space::DiskSpace;
 use crate::waits::DISK_FULL_FAILOVER_MILLISECONDS;
@@ -26,7 +26,7 @@ pub enum PrimaryState {
     /// mysqld is being started.
     Starting,
     /// The agent reports that mysqld has exited. A clean shutdown may have confirmed unreplicated
-    /// commits (fact 5), so only this server can then continue.
+    /// commits (fact 5).
     Down {
         /// The binlog ends with a Stop event.
         clean: bool,
@@ -99,19 +99,6 @@ fn classify_stopped_primary(agent: &Agent, primary: &Member) -> PrimaryState {
     }
 }
 
-/// Whether the last shutdown was clean and so may have confirmed waiting commits (fact 5). Stopped
-/// binlogs without transactions, as from an aborted startup, are skipped. Waiting commits are
-/// always in the last file that was written to (fact 3).
-fn was_clean_shutdown(binlogs: &[BinlogSummary]) -> bool {
-    let last_written = binlogs
-        .iter()
-        .rev()
-        .find(|file| !file.stopped || !file.gtids.is_empty());
-    last_written
-        .or(binlogs.last())
-        .is_some_and(|file| file.stopped)
-}
-
 /// The result of failure detection (fo-0).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FailureVerdict {
@@ -136,7 +123,9 @@ pub fn detect_failure(observed: &Observed, primary: &Member) -> FailureVerdict {
             Some(reason) => FailureVerdict::Confirmed(reason),
             None => detect_replica_partition(observed),
         },
-        PrimaryState::Starting => FailureVerdict::None,
+        PrimaryState::Starting => {
+            slow_start_failure(observed).map_or(FailureVerdict::None, FailureVerdict::Confirmed)
+        }
         PrimaryState::Down { .. } => FailureVerdict::Confirmed(PrimaryFailure::MysqldExited),
         PrimaryState::DataGone => FailureVerdict::Confirmed(PrimaryFailure::DataLost(primary.uuid)),
         PrimaryState::Unresponsive { .. } => {

@@ -1,7 +1,7 @@
 //! Keeps lagging replicas out of the replica Service (section 9). The role labels hold the state of
 //! the hysteresis, so it survives a change of leader.
 
-use crate::observed::{Observed, Role};
+use crate::observed::{Observed, Role, is_table_lock_wait};
 use crate::record::Ordinal;
 use crate::replication::roles::verified_role;
 use crate::replication::semisync::replica_ordinals;
@@ -33,9 +33,34 @@ pub(crate) fn exceeds_read_lag_limit(observed: &Observed, ordinal: Ordinal) -> b
     limit > 0 && lag_seconds(observed, ordinal) > limit
 }
 
+/// Whether the applier waits for a lock behind which new reads of a table queue.
+pub(crate) fn is_table_locked(observed: &Observed, ordinal: Ordinal) -> bool {
+    let replication = observed
+        .server(ordinal)
+        .and_then(|it| it.replication.as_ref());
+    replication.is_some_and(|replication| {
+        let state = replication.applier_lock_wait.as_deref();
+        replication.blocks_readers || state.is_some_and(is_table_lock_wait)
+    })
+}
+
+/// Whether reads hang on a replica that stays in the Service for lack of a better one.
+pub(crate) fn hangs_reads_in_service(observed: &Observed, ordinal: Ordinal) -> bool {
+    let replication = observed
+        .server(ordinal)
+        .and_then(|it| it.replication.as_ref());
+    observed.spec.max_replica_lag_seconds > 0
+        && replication.is_some_and(|it| it.blocks_readers)
+        && is_in_service(observed, ordinal)
+        && !is_excluded_for_lag(observed, ordinal)
+}
+
 /// MySQL reports no lag if the applier is stopped, or if it is idle and the receiver is stopped.
-/// Only the first can hide a backlog.
+/// Only the first can hide a backlog. Reads that hang count as unlimited lag.
 fn lag_seconds(observed: &Observed, ordinal: Ordinal) -> u64 {
+    if is_table_locked(observed, ordinal) {
+        return u64::MAX;
+    }
     let server = observed.server(ordinal);
     let lag = server.and_then(|server| {
         let replication = server.replication.as_ref()?;

@@ -1,10 +1,12 @@
-//! Finds outdated Pods and decides whether the other replicas can tolerate a restart.
+//! Finds outdated Pods and chooses the next one to restart.
 
 use crate::observed::{Observed, Pod};
 use crate::record::Ordinal;
 use crate::replication::classified::Classified;
+use crate::replication::disruption::{DisruptionBlocker, check_disruption};
 use crate::replication::replica_state::ReplicaState;
 use crate::requests::manual_fence;
+use crate::storage::terminating_pvc;
 
 /// The outdated Pods, excluding terminating and manually fenced ones.
 pub(crate) fn outdated_pods(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Pod)> {
@@ -57,7 +59,23 @@ fn is_pod_stable(observed: &Observed, ordinal: Ordinal) -> bool {
             .is_some_and(|agent| !agent.terminating)
 }
 
-/// Whether only the primary is outdated and all replicas are healthy, so it can switch over.
+/// The next instance of a rollout, and whether it may be disrupted now. The primary is last.
+pub(crate) fn next_restart(
+    observed: &Classified<'_>,
+) -> Option<(Ordinal, Result<(), DisruptionBlocker>)> {
+    // A surplus Pod would not be recreated, so its volume could no longer be compared.
+    let staying = outdated_pods(observed)
+        .map(|(ordinal, _)| ordinal)
+        .filter(|it| {
+            !observed.is_surplus(*it) && !terminating_pvc::is_pod_protected(observed, *it)
+        });
+    let primary = observed.record.primary_ordinal();
+    staying
+        .map(|ordinal| (ordinal, check_disruption(observed, ordinal)))
+        .min_by_key(|(ordinal, check)| (Some(*ordinal) == primary, check.is_err()))
+}
+
+/// Whether only the primary is outdated, and the replicas are ready for its switchover.
 pub(crate) fn primary_is_last_outdated(observed: &Classified<'_>) -> bool {
     let Some(primary) = observed.record.primary_ordinal() else {
         return false;
@@ -65,5 +83,7 @@ pub(crate) fn primary_is_last_outdated(observed: &Classified<'_>) -> bool {
     let outdated: Vec<Ordinal> = outdated_pods(observed)
         .map(|(ordinal, _)| ordinal)
         .collect();
-    outdated == [primary] && observed.spec.replicas > 1 && other_replicas_healthy(observed, primary)
+    outdated == [primary]
+        && observed.spec.replicas > 1
+        && check_disruption(observed, primary).is_ok()
 }

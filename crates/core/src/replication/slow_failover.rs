@@ -1,11 +1,14 @@
 //! Chooses between a failover that must wait for the applier and restarting the primary (fo-4).
-//! Both are lossless, so only the downtime depends on this choice.
+//! Both are lossless, so only the downtime depends on this choice. A restart does not end the
+//! race: whichever server is ready first serves.
 
 use gtid::GtidSet;
 
-use crate::observed::{Agent, ClientAccess, Mysqld, Observed, ReceiverState};
+use crate::observed::{Agent, ClientAccess, Mysqld, Observed, ReceiverState, Server};
 use crate::reason::PrimaryFailure;
-use crate::record::Member;
+use crate::record::{Member, Ordinal};
+use crate::replication::clean_shutdown::may_have_confirmed_at_shutdown;
+use crate::replication::election::rank;
 use crate::replication::no_op_gtids::required_gtids;
 use crate::replication::primary_health::{check_failover_possible, check_restart_in_place};
 use crate::replication::semisync::{fencing_quorum, intact_member_agent};
@@ -18,43 +21,96 @@ pub(crate) const SLOW_APPLY_SECONDS: u64 = 10;
 /// How long a restarted primary waits for its members to connect. It outlasts a cached DNS record.
 pub(crate) const RECONNECT_TIMEOUT_MILLISECONDS: u64 = 40_000;
 
-/// Whether a member that could be elected is far behind in applying its relay log, and every other
-/// one is too or is stopped.
-pub(crate) fn is_failover_slow(observed: &Observed) -> bool {
-    let members: Option<Vec<(&Agent, GtidSet)>> = observed
-        .record
-        .ackers
+/// How long a ready member waits for a starting primary. Crash recovery commits unacknowledged
+/// transactions, so a primary that is replaced during its start may need a clone.
+pub(crate) const OVERTAKE_MILLISECONDS: u64 = 2_000;
+
+/// The members that could be elected, in the order of the election. Empty while a member is
+/// starting: it may hold transactions that the restart check (re-1) cannot see yet.
+pub(crate) fn candidates(observed: &Observed) -> Vec<(Ordinal, &Agent)> {
+    let mut members: Vec<(Ordinal, &Agent, GtidSet)> = Vec::new();
+    for member in &observed.record.ackers {
+        let Ok(agent) = intact_member_agent(observed, member) else {
+            continue;
+        };
+        let Some(received) = agent.received() else {
+            return Vec::new();
+        };
+        members.push((member.ordinal, agent, required_gtids(observed, &received)));
+    }
+    let mut candidates: Vec<(Ordinal, &Agent)> = members
         .iter()
-        .filter_map(|member| intact_member_agent(observed, member).ok())
-        .map(|agent| Some((agent, required_gtids(observed, &agent.received()?))))
+        .filter(|(.., received)| members.iter().all(|(.., other)| received.contains(other)))
+        .filter(|(_, agent, _)| agent.promotion_blocker().is_none())
+        .map(|(ordinal, agent, _)| (*ordinal, *agent))
         .collect();
-    // A starting member may hold transactions that the restart check (re-1) cannot see yet.
-    let Some(members) = members else {
-        return false;
-    };
-    let mut candidates = members
-        .iter()
-        .filter(|(_, received)| members.iter().all(|(_, other)| received.contains(other)))
-        .filter(|(agent, _)| agent.promotion_blocker().is_none() && !is_stopped(agent))
-        .peekable();
-    candidates.peek().is_some() && candidates.all(|(agent, _)| is_far_behind(agent))
+    candidates.sort_by_key(|(ordinal, agent)| {
+        rank(observed, *ordinal, agent.server().map_or(0, backlog))
+    });
+    candidates
 }
 
-/// Whether mysqld is stopped, or its applier is stopped with a backlog. Such a member reports no lag
-/// and makes no progress, because a failover starts only the candidate that it waits for.
-fn is_stopped(agent: &Agent) -> bool {
-    agent.server().is_none_or(|server| {
-        server.replication.as_ref().is_some_and(|r| !r.applier)
-            && !server.executed.contains(&server.received())
+fn backlog(server: &Server) -> u128 {
+    server.received().subtract(&server.executed).count()
+}
+
+/// Whether the member that would be elected is far behind in applying its relay log. A stopped
+/// applier is started first, because only then does its lag say how long it will take.
+pub(crate) fn is_failover_slow(observed: &Observed) -> bool {
+    let candidates = candidates(observed);
+    candidates
+        .first()
+        .is_some_and(|(_, agent)| is_far_behind(agent))
+        && !candidates
+            .iter()
+            .any(|(_, agent)| has_stopped_applier(agent))
+}
+
+/// Whether the applier is stopped with a backlog, as after a start of mysqld.
+pub(crate) fn has_stopped_applier(agent: &Agent) -> bool {
+    agent.server().is_some_and(|server| {
+        server.replication.as_ref().is_some_and(|r| !r.applier) && backlog(server) > 0
     })
 }
 
 fn is_far_behind(agent: &Agent) -> bool {
     agent.server().is_some_and(|server| {
         let lag = server.replication.as_ref().and_then(|r| r.lag_seconds);
-        lag.is_some_and(|seconds| seconds >= SLOW_APPLY_SECONDS)
-            && !server.executed.contains(&server.received())
+        lag >= Some(SLOW_APPLY_SECONDS) && backlog(server) > 0
     })
+}
+
+/// Whether the primary is starting, and the members could serve without it once one of them has
+/// applied its backlog. The successor needs k other members to acknowledge.
+pub(crate) fn may_replace_starting_primary(observed: &Observed) -> bool {
+    let record = &observed.record;
+    let Some(primary) = record.primary_ordinal().and_then(|it| observed.agent(it)) else {
+        return false;
+    };
+    let running = record.ackers.iter().filter(|member| {
+        intact_member_agent(observed, member).is_ok_and(|agent| {
+            agent.server().is_some() && !agent.terminating && agent.disk_space != DiskSpace::Full
+        }) && !observed.is_unresponsive(member.ordinal)
+    });
+    primary.mysqld == Mysqld::Starting
+        && !may_have_confirmed_at_shutdown(primary)
+        && running.count() > record.k as usize
+        && check_failover_possible(observed).is_ok()
+}
+
+/// Whether a failover would end the outage now, while the primary is still starting.
+pub(crate) fn is_primary_overtaken(observed: &Observed) -> bool {
+    let is_ready = |server: &Server| backlog(server) == 0 && server.filtered.is_none();
+    may_replace_starting_primary(observed)
+        && candidates(observed)
+            .first()
+            .is_some_and(|(_, agent)| agent.server().is_some_and(is_ready))
+}
+
+/// Treats a starting primary as failed once a member has been ready for a moment.
+pub(crate) fn slow_start_failure(observed: &Observed) -> Option<PrimaryFailure> {
+    let is_due = observed.waits.overtaken_milliseconds >= OVERTAKE_MILLISECONDS;
+    (is_due && is_primary_overtaken(observed)).then_some(PrimaryFailure::SlowStart)
 }
 
 /// Whether to restart the primary although a failover is possible. Starting and aborting a failover

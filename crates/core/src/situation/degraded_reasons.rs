@@ -2,8 +2,8 @@
 
 use crate::observed::{Observed, Pod, Server};
 use crate::reason::{
-    ExternalChange, InstanceReason, LagEffect, PendingChange, Reason, RemovalReason, RemovalWait,
-    ServingReason, StorageReason,
+    DisruptionBlocker, ExternalChange, InstanceReason, LagEffect, PendingChange, Reason,
+    RemovalReason, RemovalWait, ServingReason, StorageReason,
 };
 use crate::record::Ordinal;
 use crate::replication::classified::Classified;
@@ -12,9 +12,10 @@ use crate::replication::membership::{
     LAG_SECONDS_MAX, REMOVAL_TIMEOUT_MILLISECONDS, exceeds_lag_threshold, is_unusable_for_failover,
     removal_blocker, removal_wait_reason,
 };
-use crate::replication::read_lag::{exceeds_read_lag_limit, is_excluded_for_lag};
+use crate::replication::read_lag::{exceeds_read_lag_limit, is_excluded_for_lag, is_table_locked};
 use crate::replication::replica_state::ReplicaState;
 use crate::replication::roles::first_mislabeled;
+use crate::replication::rollout::next_restart;
 use crate::replication::semisync::{
     active_ackers, desired_acks, min_ackers_to_raise_acks, misses_heartbeats,
 };
@@ -22,7 +23,7 @@ use crate::replication::switchover::switchover_blocker;
 use crate::requests::manual_fence;
 use crate::situation::scale_down::surplus_instance_reason;
 use crate::storage::fsync_latency;
-use crate::storage::replacement::replacement_reason;
+use crate::storage::replacement::{self, replacement_reason};
 use crate::storage::retention::pending_deletion_reason;
 use crate::waits::is_persistently_lagging;
 
@@ -44,6 +45,7 @@ pub(crate) fn first_degraded_reason(observed: &Classified<'_>) -> Option<Vec<Rea
         .or_else(|| pending_level_reason(observed))
         .or_else(|| required_acks_change(observed).map(single))
         .or_else(|| pending_setup_reason(observed).map(single))
+        .or_else(|| waiting_rollout_reasons(observed))
         .or_else(|| outdated_pod_reason(observed).map(single))
         // Faults come before user actions, and causes before their effects.
         .or_else(|| {
@@ -54,7 +56,7 @@ pub(crate) fn first_degraded_reason(observed: &Classified<'_>) -> Option<Vec<Rea
         .or_else(|| missed_heartbeats_reason(observed).map(single))
         .or_else(|| first_lag_reason(observed).map(single))
         .or_else(|| manual_fence::first_fence_reason(observed).map(single))
-        .or_else(|| replacement_reason(observed).map(single))
+        .or_else(|| replacement_reasons(observed))
         // Last, because `judge` also appends it to any other reason.
         .or_else(|| crate::storage::terminating_pvc::terminating_reason(observed).map(single))
 }
@@ -188,6 +190,27 @@ fn pending_setup_reason(observed: &Observed) -> Option<PendingChange> {
     Some(PendingChange::RoleLabel(ordinal))
 }
 
+/// Names what the next restart of a rollout waits for. A manual fence has its own message.
+fn waiting_rollout_reasons(observed: &Classified<'_>) -> Option<Vec<Reason>> {
+    let (ordinal, check) = next_restart(observed)?;
+    let blocker = check.err()?;
+    if !observed.manual_fences.requested.is_empty() {
+        return None;
+    }
+    // The new spec may be the cure for the lag. Restarting a replica then stops no writes.
+    let may_force = matches!(blocker, DisruptionBlocker::ApplyBacklog(_))
+        && observed.record.primary_ordinal() != Some(ordinal);
+    let mut reasons = vec![PendingChange::RestartWaits(ordinal).into(), blocker.into()];
+    reasons.extend(may_force.then(|| PendingChange::RestartByHand(ordinal).into()));
+    Some(reasons)
+}
+
+fn replacement_reasons(observed: &Classified<'_>) -> Option<Vec<Reason>> {
+    let mut reasons = single(replacement_reason(observed)?);
+    reasons.extend(replacement::disruption_blocker(observed).map(Reason::from));
+    Some(reasons)
+}
+
 fn outdated_pod_reason(observed: &Observed) -> Option<PendingChange> {
     let is_outdated = |pod: &Pod| pod.outdated;
     let is_fenced = |ordinal: &Ordinal| manual_fence::is_active(observed, *ordinal);
@@ -252,10 +275,16 @@ pub(crate) fn lag_reason(observed: &Classified<'_>, ordinal: Ordinal) -> Option<
     let replication = observed.server(ordinal)?.replication.as_ref()?;
     let limit = observed.spec.max_replica_lag_seconds;
     let effect = if is_excluded_for_lag(observed, ordinal) {
-        LagEffect::OutOfService { limit }
+        if is_table_locked(observed, ordinal) {
+            LagEffect::OutOfServiceForLock
+        } else {
+            LagEffect::OutOfService { limit }
+        }
     } else if !(is_acker_lagging(observed, ordinal) && is_persistently_lagging(observed, ordinal)) {
         return None;
-    } else if exceeds_read_lag_limit(observed, ordinal) {
+    } else if exceeds_read_lag_limit(observed, ordinal)
+        && replication.lag_seconds.is_none_or(|lag| lag > limit)
+    {
         LagEffect::NoFresherReplica { limit }
     } else {
         LagEffect::StaleReads {

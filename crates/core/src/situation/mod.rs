@@ -14,6 +14,7 @@ use crate::reason::{
 };
 use crate::record::{Bootstrap, Member, Transition, TransitionPhase};
 use crate::replication::classified::Classified;
+use crate::replication::clean_shutdown::{may_have_confirmed_at_shutdown, resumes_after_shutdown};
 use crate::replication::data_loss::acked_data_uncertain;
 use crate::replication::election::{Election, elect};
 use crate::replication::primary_health::{
@@ -384,7 +385,7 @@ fn judge_primary_failure(observed: &Observed) -> Option<Diagnosis> {
             Diagnosis::new(Situation::PrimaryUnclear, reason).with(pod_problems(observed)),
         );
     }
-    let clean = classify_primary(observed, primary) == PrimaryState::Down { clean: true };
+    let clean = resumes_after_shutdown(observed, primary);
     let provable = check_failover_possible(observed);
     if let (false, Err(_), Some(ordinal)) =
         (clean, &provable, briefly_unreachable_candidate(observed))
@@ -401,7 +402,15 @@ fn judge_primary_failure(observed: &Observed) -> Option<Diagnosis> {
     }
     Some(match (clean, provable, resumable) {
         (true, _, Ok(())) => {
-            Diagnosis::new(Situation::Resuming, PrimaryReason::ResumingAfterShutdown)
+            let reason = if observed
+                .agent(primary.ordinal)
+                .is_some_and(may_have_confirmed_at_shutdown)
+            {
+                PrimaryReason::ResumingAfterShutdown
+            } else {
+                PrimaryReason::Starting
+            };
+            Diagnosis::new(Situation::Resuming, reason)
                 .with(failed_start_details(observed, primary))
         }
         (false, Ok(()), Ok(())) if should_resume_instead(observed) => {

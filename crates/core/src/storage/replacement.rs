@@ -6,16 +6,15 @@ use crate::observed::{ClientAccess, Observed, Pvc};
 use crate::reason::{ReplacementBlocker, StorageReason};
 use crate::record::Ordinal;
 use crate::replication::classified::Classified;
+use crate::replication::disruption::{DisruptionBlocker, check_disruption};
 use crate::replication::replica_state::ReplicaState;
-use crate::replication::rollout::{other_replicas_healthy, outdated_pods};
+use crate::replication::rollout::outdated_pods;
 use crate::replication::semisync::desired_acks;
 
 /// With fewer instances, no replica can acknowledge during a rebuild.
 pub(crate) const INSTANCES_MIN: u32 = 3;
 /// A smaller volume must leave the rest free for binary logs and relay logs.
 pub const USED_PERCENT_MAX: u64 = 75;
-/// The next rebuild waits until the remaining replicas could take over promptly.
-const LAG_SECONDS_MAX: u64 = 10;
 
 /// Whether a PVC must be replaced.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -58,13 +57,6 @@ fn blocker(observed: &Observed) -> Option<ReplacementBlocker> {
 /// Whether the cluster can spare one replica. Scaling and rolling updates finish first.
 fn is_cluster_steady(observed: &Classified<'_>) -> bool {
     let replicas = observed.spec.replicas;
-    let keeps_up = |ordinal: &Ordinal| {
-        let replication = observed
-            .server(*ordinal)
-            .and_then(|it| it.replication.as_ref());
-        replication.is_none_or(|it| it.lag_seconds.is_none_or(|lag| lag <= LAG_SECONDS_MAX))
-    };
-    let primary = observed.record.primary_ordinal();
     blocker(observed).is_none()
         && observed
             .primary_server()
@@ -73,8 +65,7 @@ fn is_cluster_steady(observed: &Classified<'_>) -> bool {
         && observed.instances.len() == replicas as usize
         && observed.manual_fences.requested.is_empty()
         && outdated_pods(observed).next().is_none()
-        && observed.instances.keys().all(keeps_up)
-        && primary.is_some_and(|primary| other_replicas_healthy(observed, primary))
+        && disruption_blocker(observed).is_none()
 }
 
 /// The replica to rebuild now. One whose new PVC never worked does not wait for the cluster to be
@@ -102,6 +93,12 @@ pub(crate) fn needs_switchover(observed: &Classified<'_>) -> bool {
     let mut left = outdated_pvcs(observed).map(|(ordinal, _)| ordinal);
     let only = left.next().filter(|_| left.next().is_none());
     only.is_some() && only == observed.record.primary_ordinal() && is_cluster_steady(observed)
+}
+
+/// A rebuild can take hours, so it starts only when the cluster could spare any instance.
+pub(crate) fn disruption_blocker(observed: &Classified<'_>) -> Option<DisruptionBlocker> {
+    let mut instances = observed.instances.keys();
+    instances.find_map(|ordinal| check_disruption(observed, *ordinal).err())
 }
 
 /// Reports the progress, or why the replacement is refused.

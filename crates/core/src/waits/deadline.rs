@@ -15,7 +15,7 @@ use crate::replication::replica_state::{
     COMPARISON_DELAY_MILLISECONDS, RESTART_AFTER_MILLISECONDS,
 };
 use crate::replication::routing::{FALLBACK_DELAY_MILLISECONDS, MISROUTED_AFTER_MILLISECONDS};
-use crate::replication::slow_failover::RECONNECT_TIMEOUT_MILLISECONDS;
+use crate::replication::slow_failover::{OVERTAKE_MILLISECONDS, RECONNECT_TIMEOUT_MILLISECONDS};
 
 /// Shorter silences of a mysqld or its source are normal. The caller must run a pass when a
 /// silence reaches this length.
@@ -25,7 +25,7 @@ pub const UNRESPONSIVE_THRESHOLD_MILLISECONDS: u64 = 1_000;
 const SAMPLE_INTERVAL_MILLISECONDS: u64 = 250;
 
 /// Every fixed timeout that a decision compares a timer with.
-const TIMEOUTS: [u64; 18] = [
+const TIMEOUTS: [u64; 19] = [
     APPLIER_RETRY_END_MILLISECONDS,
     APPLIER_RETRY_MILLISECONDS,
     CALM_MILLISECONDS,
@@ -37,6 +37,7 @@ const TIMEOUTS: [u64; 18] = [
     FALLBACK_DELAY_MILLISECONDS,
     LAG_REPORT_DELAY_MILLISECONDS,
     MISROUTED_AFTER_MILLISECONDS,
+    OVERTAKE_MILLISECONDS,
     READS_AFTER_MILLISECONDS,
     RECONNECT_TIMEOUT_MILLISECONDS,
     REJOIN_DELAY_MILLISECONDS,
@@ -75,6 +76,7 @@ fn wait_timers(observed: &Observed, conditions: &TimedConditions) -> Vec<u64> {
         (conditions.disk_full, waits.disk_full_milliseconds),
         (conditions.misrouted.is_some(), waits.misrouted_milliseconds),
         (conditions.frozen.is_some(), waits.frozen_milliseconds),
+        (conditions.overtaken.is_some(), waits.overtaken_milliseconds),
     ] {
         timers.extend(holds.then_some(elapsed));
     }

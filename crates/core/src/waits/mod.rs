@@ -15,6 +15,7 @@ use crate::replication::classified::Classified;
 use crate::replication::primary_health::{PrimaryState, classify_primary};
 use crate::replication::routing::{is_misrouted, routes_writes_to};
 use crate::replication::semisync::{active_ackers, has_received_all, required_acks};
+use crate::replication::slow_failover::is_primary_overtaken;
 use crate::replication::switchover::freeze::{is_primary_frozen, primary_with_failed_freeze};
 use crate::situation::degraded_reasons::is_acker_lagging;
 use crate::storage::disk_space::DiskSpace;
@@ -85,6 +86,8 @@ pub struct TimedConditions {
     pub freeze_failed: Option<Ordinal>,
     /// The former primaries that the primary Service still routes to.
     pub stale_endpoints: BTreeSet<Ordinal>,
+    /// The primary, if it is still starting while a member is ready to take over.
+    pub overtaken: Option<Ordinal>,
 }
 
 /// The start time of each condition, on the caller's clock.
@@ -121,12 +124,14 @@ impl WaitTimers {
             frozen,
             freeze_failed,
             stale_endpoints,
+            overtaken,
         } = timed_conditions(observed);
         self.progress.update(observed, now);
         self.too_few_ackers = too_few_ackers.then(|| self.too_few_ackers.unwrap_or(now));
         self.unwritable = unwritable.then(|| self.unwritable.unwrap_or(now));
         self.disk_full = disk_full.then(|| self.disk_full.unwrap_or(now));
         self.frozen = frozen.map(|_| self.frozen.unwrap_or(now));
+        self.overtaken = overtaken.map(|_| self.overtaken.unwrap_or(now));
         self.misrouted = misrouted.map(|_| self.misrouted.unwrap_or(now));
         let since = |all: &BTreeMap<Ordinal, u64>, active: BTreeSet<Ordinal>| {
             active
@@ -203,6 +208,9 @@ pub fn timed_conditions(observed: &Observed) -> TimedConditions {
             .filter(|_| is_primary_frozen(observed)),
         freeze_failed: primary_with_failed_freeze(observed),
         stale_endpoints: BTreeSet::new(),
+        overtaken: record
+            .primary_ordinal()
+            .filter(|_| is_primary_overtaken(observed)),
     };
     let instances = observed.instances.keys().copied();
     conditions.stale_endpoints = instances

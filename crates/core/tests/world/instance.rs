@@ -184,6 +184,7 @@ fn run_server_command(server: &mut Server, command: AgentCommand) {
         AgentCommand::StartReplication {
             source_uuid,
             within,
+            acknowledge,
             ..
         } => {
             assert!(
@@ -197,8 +198,8 @@ fn run_server_command(server: &mut Server, command: AgentCommand) {
                 applier: true,
                 retrieved: GtidSet::new(),
                 position: BinlogCoordinates::default(),
-                semi_sync_enabled: false,
-                semi_sync_active: false,
+                semi_sync_enabled: acknowledge,
+                semi_sync_active: acknowledge,
                 lag_seconds: Some(0),
                 relay_log_full: false,
                 blocks_readers: false,

@@ -1,33 +1,28 @@
-//! Decides whether a switchover is due and selects its target (so-1).
+//! Decides whether a switchover is due (so-1).
 
 pub(crate) mod freeze;
+mod target;
 
 use freeze::is_primary_terminating;
+pub(crate) use target::select_target;
 
 use crate::observed::{Observed, Seen};
-use crate::reason::{CandidateDefect, SwitchoverBlocker, SwitchoverReason, SwitchoverTrigger};
+use crate::reason::{SwitchoverBlocker, SwitchoverReason, SwitchoverTrigger};
 use crate::record::{Member, Ordinal};
 use crate::replication::classified::Classified;
-use crate::replication::primary_health::check_failover_possible;
 use crate::replication::rollout::primary_is_last_outdated;
-use crate::replication::semisync::is_attached;
-use crate::replication::unlogged_gtids::missing_unlogged_gtids;
 use crate::requests::manual_fence;
 use crate::requests::switchover_request;
 use crate::storage::disk_space::DiskSpace;
 use crate::storage::replacement;
 use crate::waits::{SWITCHOVER_RETRY_MILLISECONDS, switchover_failed_recently};
 
-/// The target's maximum lag, which adds to the write downtime (so-1).
-const LAG_SECONDS_MAX: u64 = 1;
-
-/// The maximum lag when the primary is terminating and cannot wait.
-const URGENT_LAG_SECONDS_MAX: u64 = 10;
-
 /// A pending switchover, requested or automatic.
 pub(crate) struct PendingSwitchover {
     pub(crate) id: String,
     pub(crate) to: Option<Ordinal>,
+    /// Nobody is waiting for it, so the target first warms its buffer pool.
+    pub(crate) warms_target: bool,
 }
 
 /// The ID prefixes of automatic switchovers, and their causes.
@@ -66,6 +61,7 @@ impl PendingSwitchover {
         Self {
             id: format!("{prefix}-{}", observed.record.version.next()),
             to: None,
+            warms_target: [ROLLOUT, VOLUME_REPLACEMENT].contains(&prefix),
         }
     }
 }
@@ -79,6 +75,7 @@ pub(crate) fn pending_switchover(observed: &Classified<'_>) -> Option<PendingSwi
         return Some(PendingSwitchover {
             id: request.id.clone(),
             to: request.to,
+            warms_target: false,
         });
     }
     let extra = |primary: Ordinal| observed.is_surplus(primary);
@@ -123,6 +120,16 @@ pub(crate) fn switchover_blocker(observed: &Classified<'_>) -> Option<Switchover
         })
 }
 
+/// Whether a switchover is pending, and waits only for a member to become a valid target.
+pub(crate) fn lacks_target(observed: &Classified<'_>) -> bool {
+    pending_switchover(observed).is_some_and(|pending| {
+        matches!(
+            select_target(observed, &pending),
+            Err(SwitchoverBlocker::NoCandidate(_))
+        )
+    })
+}
+
 /// Whether the ID belongs to the user's current request.
 pub(crate) fn is_user_request(observed: &Observed, id: &str) -> bool {
     let request = observed.request.as_ref();
@@ -144,94 +151,6 @@ pub(crate) fn check_retry_interval(
     Err(SwitchoverBlocker::RetryBackoff {
         seconds: SWITCHOVER_RETRY_MILLISECONDS / 1000,
     })
-}
-
-/// Selects the switchover target (so-1).
-pub(crate) fn select_target(
-    observed: &Classified<'_>,
-    pending: &PendingSwitchover,
-) -> Result<Ordinal, SwitchoverBlocker> {
-    check_failover_possible(observed).map_err(SwitchoverBlocker::Unsafe)?;
-    let mut rejections = Vec::new();
-    let mut eligible: Vec<Ordinal> = Vec::new();
-    for member in &observed.record.ackers {
-        if pending.to.is_some_and(|to| to != member.ordinal) {
-            continue;
-        }
-        match check_target(observed, member.ordinal) {
-            Ok(()) if is_attached(observed, member) => eligible.push(member.ordinal),
-            Ok(()) => rejections.push((member.ordinal, CandidateDefect::Disconnected)),
-            Err(defect) => rejections.push((member.ordinal, defect)),
-        }
-    }
-    // Prefer the lowest MySQL version (a source must not be newer than its replicas), then no
-    // pending fence, then the most applied transactions (the shortest write downtime).
-    eligible.sort_by_key(|ordinal| {
-        let server = observed.server(*ordinal);
-        let applied = server.map(|server| std::cmp::Reverse(server.executed.count()));
-        let leaves = observed.is_fence_requested(*ordinal);
-        (server.map(|server| server.version), leaves, applied)
-    });
-    match (eligible.first(), pending.to) {
-        (Some(ordinal), _) => Ok(*ordinal),
-        (None, Some(to)) if rejections.is_empty() => Err(SwitchoverBlocker::TargetNotAcker(to)),
-        (None, None) if rejections.is_empty() => Err(SwitchoverBlocker::NoAckers),
-        (None, _) => Err(SwitchoverBlocker::NoCandidate(rejections)),
-    }
-}
-
-fn check_target(observed: &Classified<'_>, ordinal: Ordinal) -> Result<(), CandidateDefect> {
-    if observed.is_surplus(ordinal) {
-        return Err(CandidateDefect::ScalingDown);
-    }
-    if manual_fence::is_active_or_imminent(observed, ordinal) {
-        return Err(CandidateDefect::ManuallyFenced);
-    }
-    let instance = observed.instances.get(&ordinal);
-    if instance.is_some_and(|instance| instance.pod.is_absent())
-        || instance
-            .and_then(|i| i.pod.present())
-            .is_some_and(|pod| pod.deleting || pod.outdated)
-        || observed
-            .agent(ordinal)
-            .is_some_and(|agent| agent.terminating)
-    {
-        return Err(CandidateDefect::Restarting);
-    }
-    if observed
-        .agent(ordinal)
-        .is_some_and(|agent| agent.disk_space != DiskSpace::Sufficient)
-    {
-        return Err(CandidateDefect::LowDiskSpace);
-    }
-    if let Some(defect) = observed.replica_state(ordinal).data_fault() {
-        return Err(defect);
-    }
-    let replication = observed
-        .server(ordinal)
-        .and_then(|server| server.replication.as_ref());
-    if let Some(unlogged) = missing_unlogged_gtids(observed, ordinal) {
-        return Err(CandidateDefect::MissingUnlogged(unlogged));
-    }
-    match replication {
-        None => Err(CandidateDefect::NotReplicating),
-        Some(r) if !r.applier => Err(CandidateDefect::ApplierStopped),
-        // Omit the actual lag, which would change the status on every pass.
-        Some(r) if r.lag_seconds.is_some_and(|lag| lag > lag_max(observed)) => {
-            Err(CandidateDefect::Lagging {
-                seconds: lag_max(observed),
-            })
-        }
-        Some(_) => Ok(()),
-    }
-}
-
-fn lag_max(observed: &Observed) -> u64 {
-    if is_primary_pod_deleted(observed) {
-        URGENT_LAG_SECONDS_MAX
-    } else {
-        LAG_SECONDS_MAX
-    }
 }
 
 /// The primary's Pod is being deleted.

@@ -1,0 +1,85 @@
+//! Checks what the PodDisruptionBudget allows, in single snapshots and over time.
+
+#![expect(clippy::unwrap_used, reason = "a failed setup fails the test")]
+
+use katazuke_core::replication::disruption::BudgetAdvice::{Hold, Keep, Release};
+use katazuke_core::replication::disruption::DisruptionBlocker::{
+    ApplyBacklog, CopyDonor, CopyRecipient, ReceiveBacklog, Unavailable,
+};
+use katazuke_core::replication::disruption::advise_budget;
+use katazuke_core::waits::WaitTimers;
+use katazuke_core::{Classified, Observed, Ordinal};
+
+const LAST: Ordinal = Ordinal(2);
+
+/// A healthy primary and replica, and a third instance in the given state.
+fn cluster(last: &str) -> Observed {
+    let snapshot = format!(
+        "record: v=7 e=2 primary=0/a k=1 ackers=1/b,2/c watermark=a:1-5\n\
+         shop-0: running=a executed=a:1-10 writes k=1 end=2:500 role=primary\n\
+         shop-1: running=b executed=a:1-10 reads from=a acks role=replica\n\
+         shop-2: {last}"
+    );
+    scenario::parse_snapshot(&snapshot).unwrap()
+}
+
+fn member(state: &str) -> String {
+    format!("running=c reads from=a acks role=replica {state}")
+}
+
+#[test]
+fn holds_only_while_an_eviction_would_do_harm() {
+    for (last, expected) in [
+        (&*member("executed=a:1-10 lag=4"), Release),
+        (
+            &member("executed=a:1-9 retrieved=a:1-10 lag=5"),
+            Hold(ApplyBacklog(vec![LAST])),
+        ),
+        (
+            &member("executed=a:1-10 relay-log-full"),
+            Hold(ReceiveBacklog(vec![LAST])),
+        ),
+        (&member("executed=a:1-10 donating"), Hold(CopyDonor(LAST))),
+        (
+            "half-clone job=\"Clone: FILE COPY\"",
+            Hold(CopyRecipient(LAST)),
+        ),
+        ("starting gated=c binlog=a:1-6", Hold(Unavailable(LAST))),
+        // Attaching after a switchover, and not reached yet by a new leader.
+        ("running=c executed=a:1-10", Keep),
+        ("silent=1s", Keep),
+        // The normal budget already protects the other instances.
+        ("silent=30s", Release),
+        ("nopod", Release),
+    ] {
+        assert_eq!(
+            advise_budget(&Classified::new(&cluster(last))),
+            expected,
+            "{last}"
+        );
+    }
+}
+
+#[test]
+fn finds_a_backlog_without_reported_lag_and_releases_after_a_calm_period() {
+    let late = Hold(ReceiveBacklog(vec![LAST]));
+    let mut timers = WaitTimers::default();
+    for (second, executed, expected) in [
+        (0, "a:1-6", Release),
+        (4, "a:1-7", Release),
+        (5, "a:1-8", late.clone()),
+        (6, "a:1-9", late),
+        (20, "a:1-10", Keep),
+        (34, "a:1-10", Keep),
+        (35, "a:1-10", Release),
+    ] {
+        let mut observed = cluster(&member(&format!("executed={executed} lag=0")));
+        observed.waits = timers.elapsed(second * 1000);
+        assert_eq!(
+            advise_budget(&Classified::new(&observed)),
+            expected,
+            "at {second} s"
+        );
+        timers.update(&observed, second * 1000);
+    }
+}
