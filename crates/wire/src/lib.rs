@@ -26,6 +26,7 @@ pub mod sql_object;
 mod state;
 pub mod upgrade_check;
 pub mod variables;
+pub mod warmup;
 
 pub use command::{
     Command, CommandOutcome, CommandRequest, CommandResponse, DurabilityLevel,

@@ -1,7 +1,7 @@
 //! The agent's mutual TLS API. The client certificate selects the routes: commands, config and
-//! upgrade checks, addresses, databases, accounts and the watch stream for the operator, status for
-//! peers, the role and sessions for proxies, and faults for the game day controller. All other
-//! clients are rejected.
+//! upgrade checks, addresses, databases, accounts and the watch stream for the operator, status and
+//! hot pages for peers, the role and sessions for proxies, and faults for the game day controller.
+//! All other clients are rejected.
 
 pub(crate) mod faults;
 mod metrics;
@@ -42,8 +42,9 @@ use wire::{
     RejectionReason, layout,
 };
 
-use crate::commands::autonomous::local_peer_status;
+use crate::commands::autonomous::answer_peer;
 use crate::commands::dispatch;
+use crate::commands::warm::primary::list_hot_pages;
 use crate::mysqld::config_validation::validate_config;
 use crate::operations::require_running;
 use crate::sql_objects;
@@ -86,6 +87,7 @@ pub(crate) async fn serve(
             .with_state(Arc::clone(&agent)),
         peers: Router::new()
             .route(wire::PATH_PEER, post(handle_peer_status))
+            .route(wire::warmup::PATH, post(handle_hot_pages))
             .with_state(Arc::clone(&agent)),
         proxies: proxy::router(Arc::clone(&agent)),
         faults: faults::router(Arc::clone(&agent)),
@@ -202,7 +204,16 @@ async fn handle_peer_status(
     body: Bytes,
 ) -> axum::response::Result<Json<wire::PeerStatus>> {
     let request = serde_json::from_slice(&body).map_err(conflict)?;
-    Ok(Json(local_peer_status(&agent, &request).map_err(conflict)?))
+    Ok(Json(answer_peer(&agent, &request).await.map_err(conflict)?))
+}
+
+async fn handle_hot_pages(
+    State(agent): State<Arc<Agent>>,
+    Json(request): Json<wire::warmup::Request>,
+) -> axum::response::Result<Json<wire::warmup::HotPages>> {
+    // A separate task, so that a client disconnect cannot cancel the dump.
+    let task = tokio::spawn(async move { list_hot_pages(&agent, &request).await });
+    Ok(Json(task.await.map_err(conflict)?.map_err(conflict)?))
 }
 
 async fn handle_sql_object(State(agent): State<Arc<Agent>>, body: Bytes) -> Response {
