@@ -82,8 +82,8 @@ pub use sql_object::{
     DATABASE_PRIVILEGES, GLOBAL_PRIVILEGES, KeyRef, SqlObjectStatus, canonical_privilege,
 };
 pub use status::{
-    ClusterWarning, InstanceStatus, MySQLClusterStatus, PrimaryChangeStatus, RetainedVolume, Role,
-    RollbackArchiveStatus, RollbackArchiveSummary, has_negative_polarity,
+    ClusterWarning, DisruptionStatus, InstanceStatus, MySQLClusterStatus, PrimaryChangeStatus,
+    RetainedVolume, Role, RollbackArchiveStatus, RollbackArchiveSummary, has_negative_polarity,
 };
 pub use user::{GrantSpec, MySQLUser, MySQLUserSpec, PasswordSpec};
 

@@ -89,7 +89,7 @@ pub struct PodTemplate {
     /// Security context of Katazuke's containers. Each field that is set replaces Katazuke's value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub container_security_context: Option<Box<SecurityContext>>,
-    /// Time for a switchover and a clean shutdown: 40 to 86400 seconds, 60 by default. mysqld is killed if its shutdown takes longer than this minus 30 seconds.
+    /// Time for a switchover and a clean shutdown: 40 to 86400 seconds, 300 by default. mysqld is killed if its shutdown takes longer than this minus 30 seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub termination_grace_period_seconds: Option<i64>,
     /// Why the stored template could not be deserialized. The other fields are then meaningless.

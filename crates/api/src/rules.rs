@@ -97,6 +97,7 @@ pub(crate) const SIZE_LIMITS: &[SizeLimit] = &[
     SizeLimit::Length("spec.adopt.clusterUid", 63),
     SizeLimit::Length("spec.rebuild.keepOldVolumeFor", duration::LENGTH_MAX),
     SizeLimit::Length("spec.rebuild.keepArchiveFor", duration::LENGTH_MAX),
+    SizeLimit::Length("spec.maxDrainWait", duration::LENGTH_MAX),
 ];
 
 /// Returns all rules, in the order of the spec fields.
@@ -252,7 +253,7 @@ pub(crate) fn metadata_rules(labels: &'static str, annotations: &'static str) ->
     ]
 }
 
-fn policy_rules() -> [CelRule; 7] {
+fn policy_rules() -> [CelRule; 8] {
     [
         rule(
             "spec.adopt.clusterUid",
@@ -267,6 +268,7 @@ fn policy_rules() -> [CelRule; 7] {
         ),
         duration::rule("spec.rebuild.keepOldVolumeFor", "24h, or 0 for forever"),
         duration::rule("spec.rebuild.keepArchiveFor", "30d, or 0 for forever"),
+        duration::rule("spec.maxDrainWait", "10m, or 0 for no wait"),
         rule(
             "spec.maxReplicaLagSeconds",
             "self >= 0 && self <= 86400",

@@ -154,6 +154,13 @@ pub struct MySQLClusterSpec {
     /// Rolling restarts, upgrades and volume replacement wait for this window. Failover, repairs, drains, requested switchovers, scaling and dynamic variables do not. By default, changes apply at once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance_window: Option<MaintenanceWindow>,
+    /// Longest time for which the PodDisruptionBudget refuses all evictions while replicas catch up or data is copied. Afterwards it allows one eviction at a time again. Keep it below the platform's drain timeout. 0 disables the wait. Changes need no restart.
+    #[serde(
+        default = "default_max_drain_wait",
+        deserialize_with = "crate::formats::duration::deserialize"
+    )]
+    #[schemars(with = "k8s_openapi::apimachinery::pkg::util::intstr::IntOrString")]
+    pub max_drain_wait: String,
     /// Allows game days to inject faults. The operator and namespace must also allow them (docs/guide/game-days.md).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub game_days: Option<GameDayLimits>,
@@ -171,6 +178,11 @@ const fn default_replicas() -> i32 {
 
 const fn default_max_replica_lag_seconds() -> i32 {
     60
+}
+
+/// Amazon EKS fails a node update if a drain takes 15 minutes.
+fn default_max_drain_wait() -> String {
+    "10m".to_owned()
 }
 
 /// An option file in a ConfigMap.

@@ -57,6 +57,9 @@ pub struct MySQLClusterStatus {
     /// Work that waits for spec.maintenanceWindow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance: Option<MaintenanceStatus>,
+    /// What node drains and game days wait for. Absent in normal operation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disruption: Option<DisruptionStatus>,
     /// Unused PVCs that are retained.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
@@ -76,6 +79,20 @@ pub struct MySQLClusterStatus {
     /// Replication from spec.source, while it is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<SourceStatus>,
+}
+
+/// Why no instance should be evicted now.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct DisruptionStatus {
+    /// Start of the wait. It does not change with the reason.
+    pub since: Time,
+    /// Kind of cause, such as ReplicaBehind, InstanceUnavailable or CopyInProgress.
+    pub reason: String,
+    /// The cause and the affected instances.
+    pub message: String,
+    /// spec.maxDrainWait has elapsed, so the PodDisruptionBudget allows one eviction at a time again. Game days keep waiting.
+    pub limit_reached: bool,
 }
 
 /// A problem that does not change the situation.
@@ -170,7 +187,7 @@ pub struct PrimaryChangeStatus {
     pub to: String,
     /// Why the primary changed.
     pub reason: String,
-    /// Write downtime.
+    /// Write downtime, until commits could complete on the new primary. Absent until then, and if the operator restarted during the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_gap_milliseconds: Option<u64>,
 }

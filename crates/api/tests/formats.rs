@@ -14,7 +14,8 @@ const SAMPLES: usize = 150;
 
 const ANY: RangeInclusive<u64> = 0..=u64::MAX;
 const POSITIVE: RangeInclusive<u64> = 1..=u64::MAX;
-const DURATIONS: [(&str, RangeInclusive<u64>); 12] = [
+const DURATIONS: [(&str, RangeInclusive<u64>); 13] = [
+    ("mysqlclusters.maxDrainWait", ANY),
     ("mysqlclusters.rebuild.keepOldVolumeFor", ANY),
     ("mysqlclusters.rebuild.keepArchiveFor", ANY),
     ("mysqlclusters.backup.keepFor", POSITIVE),

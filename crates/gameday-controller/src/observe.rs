@@ -384,6 +384,7 @@ fn to_observed_cluster(
         message: status.why.unwrap_or_default(),
         is_ready,
         primary: status.primary,
+        disruption_blocker: status.disruption.map(|it| it.message),
         epoch: ha.map_or(0, |ha| ha.epoch),
         is_primary_changing: transition.is_some_and(|transition| match transition.kind {
             TransitionKind::Failover | TransitionKind::Switchover => true,
@@ -432,6 +433,7 @@ fn unreadable_cluster(status: &GameDayRunStatus) -> ObservedCluster {
         primary: None,
         epoch: 0,
         is_primary_changing: false,
+        disruption_blocker: None,
         is_account_changed: false,
         volume_bytes: 0,
         instances: active_fault_targets(status)

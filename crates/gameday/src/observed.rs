@@ -87,6 +87,8 @@ pub struct ObservedCluster {
     pub epoch: u64,
     /// A failover or switchover is in progress.
     pub is_primary_changing: bool,
+    /// `status.disruption.message`, also after `spec.maxDrainWait` has elapsed.
+    pub disruption_blocker: Option<String>,
     /// The application credentials differ from those the test writer uses.
     pub is_account_changed: bool,
     /// The requested size of each volume.

@@ -208,6 +208,16 @@ pub(crate) fn instability_reason(observed: &Observed, cluster: &ObservedCluster)
     }
 }
 
+/// Reports why no instance may be disrupted now. This delays the next fault, but does not count
+/// against the recovery from the previous one, which is often its cause.
+pub(crate) fn disruption_reason(observed: &Observed) -> Option<String> {
+    let blocker = observed.cluster.as_ref()?.disruption_blocker.as_ref()?;
+    let name = &observed.run.spec.run.cluster;
+    Some(format!(
+        "Cluster {name} cannot tolerate a fault now. {blocker}"
+    ))
+}
+
 /// Reports another run's operator fault. It delays recovery in every cluster, so problems seen
 /// meanwhile may not be caused by this run.
 pub(crate) fn concurrent_operator_fault(observed: &Observed) -> Option<String> {

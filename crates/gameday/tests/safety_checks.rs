@@ -159,3 +159,28 @@ fn manual_approval_has_no_default_deadline() {
     world.run_to_completion();
     assert_eq!(world.status().verdict, Some(Verdict::Pass));
 }
+
+#[test]
+fn disruption_blocker_delays_each_fault_but_fails_no_drill() {
+    let drills = r#"[{"name": "restart", "scenario": "RestartEveryServer"}]"#;
+    for faults in 0..=3 {
+        let mut world = ClusterModel::with_drills(drills);
+        for _ in 0..900 {
+            world.settle();
+            if world.injected.len() == faults {
+                world.disruption_blocker = Some("shop-1 is behind.".to_owned());
+            }
+            world.tick();
+        }
+        assert_eq!(world.injected.len(), faults);
+        if faults < 3 {
+            assert_eq!(
+                world.status().why.unwrap(),
+                "Cluster shop cannot tolerate a fault now. shop-1 is behind."
+            );
+            world.disruption_blocker = None;
+            world.run_to_completion();
+        }
+        assert_eq!(world.status().verdict, Some(Verdict::Pass), "{faults}");
+    }
+}

@@ -4,7 +4,7 @@
 //! leading operator. If it is unreachable, only these two are reported as unavailable.
 
 use api::{
-    ClusterWarning, HaRecord, InstanceStatus, MySQLCluster, MySQLClusterStatus,
+    ClusterWarning, DisruptionStatus, HaRecord, InstanceStatus, MySQLCluster, MySQLClusterStatus,
     PrimaryChangeStatus, RetainedVolume, TransitionKind, TransitionStep,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -108,6 +108,12 @@ fn format_status(
         let lag = lag.unwrap_or_default();
         line("source", &format!("{host}:{}: {phase}{lag}", spec.port));
     }
+    if let Some(disruption) = &status.disruption {
+        line(
+            "drains",
+            &format_drain_wait(disruption, &resource.spec.max_drain_wait),
+        );
+    }
     line("backup", &backup::format_summary(resource));
     let explanation = response.as_ref().map(|response| &response.explanation);
     match explanation {
@@ -135,6 +141,16 @@ fn format_status(
 pub(crate) fn format_proxy(namespace: &str, cluster: &str) -> String {
     let host = manifests::names::proxy_host(namespace, cluster);
     format!("{host} (keeps sessions open through a switchover)")
+}
+
+fn format_drain_wait(disruption: &DisruptionStatus, limit: &str) -> String {
+    let since = disruption.since.0;
+    let message = printable(&disruption.message);
+    if disruption.limit_reached {
+        format!("unsafe since {since}, but allowed after spec.maxDrainWait ({limit}): {message}")
+    } else {
+        format!("blocked since {since}, for at most {limit}: {message}")
+    }
 }
 
 fn format_warnings(warnings: &[ClusterWarning]) -> String {
@@ -289,4 +305,28 @@ fn format_abnormal_conditions(conditions: &[Condition]) -> String {
             printable(&condition.message)
         )
     }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_what_a_drain_waits_for() {
+        let lines = [false, true].map(|limit_reached| {
+            let disruption = serde_json::json!({
+                "since": "2027-01-01T00:00:00Z", "reason": "ReplicaBehind",
+                "message": "shop-1 is behind.", "limitReached": limit_reached,
+            });
+            format_drain_wait(&serde_json::from_value(disruption).unwrap(), "10m")
+        });
+        assert_eq!(
+            lines,
+            [
+                "blocked since 2027-01-01T00:00:00Z, for at most 10m: shop-1 is behind.",
+                "unsafe since 2027-01-01T00:00:00Z, but allowed after spec.maxDrainWait (10m): \
+             shop-1 is behind.",
+            ]
+        );
+    }
 }

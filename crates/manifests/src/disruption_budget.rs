@@ -34,6 +34,21 @@ pub fn disruption_budget(
     })
 }
 
+/// Raises `minAvailable` to all instances. That also protects an unready Pod, such as a clone's
+/// recipient, because Kubernetes evicts one only while the budget is met. The annotation allows
+/// ending the hold without a usable spec.
+pub fn hold_evictions(budget: &mut PodDisruptionBudget) {
+    let spec = budget.spec.get_or_insert_default();
+    if let Some(IntOrString::Int(count)) = &mut spec.min_available {
+        let annotations = budget.metadata.annotations.get_or_insert_default();
+        annotations.insert(
+            labels::MIN_AVAILABLE_AFTER_HOLD.to_owned(),
+            count.to_string(),
+        );
+        *count = count.saturating_add(1);
+    }
+}
+
 /// Lets a drain evict unready Pods. This suits only a cluster that has never served, because
 /// an unready replica may still acknowledge transactions.
 pub fn allow_unready_evictions(budget: &mut PodDisruptionBudget) {

@@ -200,7 +200,7 @@ pub const OWNED_FIELDS: &[OwnedFields] = &[
             ".spec.selector",
             ".spec.unhealthyPodEvictionPolicy",
         ],
-        configured_in: "the MySQLCluster: spec.replicas",
+        configured_in: "the MySQLCluster: spec.replicas, spec.maxDrainWait",
     },
     OwnedFields {
         manager: FieldManager::Volumes,

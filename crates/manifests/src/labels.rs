@@ -57,8 +57,14 @@ pub const FENCED: &str = "mysql.katazuke.dev/fenced";
 /// Pod annotation. Without it, cluster-autoscaler does not remove a node that has a Pod with an
 /// emptyDir or an unknown controller. The PodDisruptionBudget still applies.
 pub const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
-/// Pod annotation: the operator set [`SAFE_TO_EVICT`], and may therefore remove it.
+/// Pod annotation: the operator set [`SAFE_TO_EVICT`] to this value, and may therefore change it.
 pub const SAFE_TO_EVICT_BY_DEFAULT: &str = "mysql.katazuke.dev/safe-to-evict-by-default";
+/// Pod annotation: Karpenter does not consolidate or replace the Pod's node.
+pub const DO_NOT_DISRUPT: &str = "karpenter.sh/do-not-disrupt";
+/// Pod annotation: the operator set [`DO_NOT_DISRUPT`] to this value, and may therefore change it.
+pub const DO_NOT_DISRUPT_BY_DEFAULT: &str = "mysql.katazuke.dev/do-not-disrupt-by-default";
+/// Annotation of a PodDisruptionBudget that allows no eviction: its normal `minAvailable`.
+pub const MIN_AVAILABLE_AFTER_HOLD: &str = "mysql.katazuke.dev/min-available-after-hold";
 /// Cluster annotation: the UID of an earlier cluster whose volumes and other objects to adopt.
 pub const ADOPT_VOLUMES: &str = "mysql.katazuke.dev/adopt-volumes";
 /// Cluster annotation: the UID of a deleted cluster whose PVCs a restore leaves unused.

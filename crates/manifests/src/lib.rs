@@ -2,6 +2,7 @@
 //!
 //! Builders are pure and deterministic, and set only the fields that Katazuke owns.
 
+pub mod autoscalers;
 pub mod backup;
 mod config;
 mod config_map;
@@ -30,7 +31,7 @@ mod validate;
 
 pub use config::{ResolvedConfig, resolve_config};
 pub use config_map::{config_map, my_cnf, parse_user_config};
-pub use disruption_budget::{allow_unready_evictions, disruption_budget};
+pub use disruption_budget::{allow_unready_evictions, disruption_budget, hold_evictions};
 pub use field_manager::{ConflictPolicy, FieldManager};
 pub use hash::{
     RESTART_HASH, SPEC_HASH, TEMPLATE_ANNOTATION, compute_restart_hash, needs_restart, spec_hash,

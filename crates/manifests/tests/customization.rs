@@ -145,6 +145,24 @@ fn autoscaler_may_evict_only_replicated_instances() {
 }
 
 #[test]
+fn karpenter_keeps_a_single_instance_unless_the_user_accepts_its_eviction() {
+    use manifests::labels::{DO_NOT_DISRUPT, SAFE_TO_EVICT};
+    for (replicas, annotations, expected) in [
+        (3, json!({}), Value::Null),
+        (1, json!({}), json!("true")),
+        (1, json!({DO_NOT_DISRUPT: "false"}), json!("false")),
+        (1, json!({SAFE_TO_EVICT: "true"}), Value::Null),
+    ] {
+        let overrides = json!({"replicas": replicas, "podTemplate": {"annotations": annotations}});
+        let pod = pod(&cluster(&overrides));
+        assert_eq!(
+            pod["metadata"]["annotations"][DO_NOT_DISRUPT], expected,
+            "{overrides}"
+        );
+    }
+}
+
+#[test]
 fn platform_settings_apply_without_a_restart() {
     let zone = |zone| json!({"key": "zone", "operator": "In", "values": [zone]});
     let required = |terms| json!({"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}});

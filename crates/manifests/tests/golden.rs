@@ -149,3 +149,26 @@ fn install_files_match_snapshots() {
         }
     }
 }
+
+#[test]
+fn released_pod_with_a_shorter_grace_period_is_not_outdated() {
+    let released = serde_json::json!({
+        "metadata": {"annotations": {
+            manifests::TEMPLATE_ANNOTATION: "5",
+            manifests::SPEC_HASH: "2b872d8208acb98d92660812e5a138a80acecb94180445b9eb38eb7bce1580c4",
+        }},
+        "spec": {"containers": [], "terminationGracePeriodSeconds": 60},
+    });
+    let released = serde_json::from_value(released).unwrap();
+    let mut cluster = example();
+    cluster.spec.max_drain_wait = "1m".to_owned();
+    let cluster = validate(&cluster).unwrap();
+    let instance = InstanceGeneration {
+        ordinal: 0,
+        generation: 2,
+    };
+    assert_eq!(
+        manifests::needs_restart(&released, &cluster, instance),
+        Some(false)
+    );
+}

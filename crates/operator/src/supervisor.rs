@@ -18,6 +18,7 @@ use crate::backup;
 use crate::cluster::ha::{self, clusters_needing_cleanup};
 use crate::cluster::inactive_shards::report_inactive_shards;
 use crate::cluster::resources;
+use crate::cluster::stale_holds::release_stale_holds;
 use crate::cluster::unreadable::report_unreadable_objects;
 use crate::context::{Context, SharedClusterState};
 use crate::k8s::cache::ClusterKey;
@@ -71,6 +72,7 @@ pub(crate) async fn run(
 ) {
     let mut changed = trigger.subscribe();
     let mut sql_objects = SqlObjectController::start(context.clone());
+    let _stale_holds = AbortOnDropHandle::new(tokio::spawn(release_stale_holds(context.clone())));
     let mut clusters = ClusterSupervisor {
         context,
         tasks: BTreeMap::new(),

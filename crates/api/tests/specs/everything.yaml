@@ -18,6 +18,7 @@ spec:
     init_connect: SET NAMES utf8mb4
   configMapRef: {name: my-cnf}
   components: [validate_password]
+  maxDrainWait: 5m
   maxReplicaLagSeconds: 0
   podTemplate:
     labels: {team: payments, example.com/tier: gold}

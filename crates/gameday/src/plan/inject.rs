@@ -91,7 +91,10 @@ fn detect_unrelated_failure(
         let current = current.unwrap_or("none");
         format!("The primary changed from {before} to {current}.")
     });
-    match primary_change.or_else(|| safety::instability_reason(observed, cluster)) {
+    let change = primary_change
+        .or_else(|| safety::instability_reason(observed, cluster))
+        .or_else(|| safety::disruption_reason(observed));
+    match change {
         None => UnrelatedFailure::Absent,
         Some(reason) if wave.all(|fault| is_known_not_injected(drill.method, fault, observed)) => {
             UnrelatedFailure::Detected(reason)

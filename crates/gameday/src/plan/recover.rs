@@ -6,6 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use wire::OperatorFault;
 
 use super::inject::{fault_id, has_fault_ended, has_unreverted_settings};
+use super::steady::STABILIZATION_TIMEOUT;
 use super::{PhasePlan, finish, status_timestamp, truncate_to_seconds};
 use crate::drill::{Drill, DrillExpectations, InjectionMethod, OPERATOR_TARGET};
 use crate::duration::format_duration;
@@ -78,6 +79,15 @@ fn advance_drill(
     match targets::plan_next_faults(drill, &record.faults, observed, cluster) {
         Ok(wave) if wave.is_empty() => {}
         Ok(wave) => {
+            if let Some(reason) = safety::disruption_reason(observed) {
+                if observed.now > fault_end_time(drill, record) + STABILIZATION_TIMEOUT {
+                    let reason = format!("Timed out waiting for a stable cluster. {reason}");
+                    return finish::abort_run(observed, status, reason);
+                }
+                status.why = Some(reason);
+                return PhasePlan::requeue(status, observed);
+            }
+            status.why = Some(format!("Drill {} is in progress.", drill.name));
             record.faults.extend(wave);
             status.phase = RunPhase::Injecting;
             status.steady_since = None;

@@ -10,11 +10,11 @@ use crate::action::{Action, PlanStep};
 use crate::drill::Drill;
 use crate::duration::format_duration;
 use crate::observed::{Observed, ObservedCluster, WriterStatus};
-use crate::safety::{PermittedRun, conflicting_run_reason, instability_reason};
+use crate::safety::{PermittedRun, conflicting_run_reason, disruption_reason, instability_reason};
 use crate::targets;
 
 /// How long to wait for a steady cluster before ending the run.
-const STABILIZATION_TIMEOUT: SignedDuration = SignedDuration::from_mins(30);
+pub(super) const STABILIZATION_TIMEOUT: SignedDuration = SignedDuration::from_mins(30);
 
 pub(super) fn plan_stabilization(
     observed: &Observed,
@@ -41,7 +41,10 @@ pub(super) fn plan_stabilization(
     } else if let Some(reason) = failure_after_recovery(observed, permit, &mut status) {
         return fail_passed_drill(observed, cluster, status, reason);
     }
-    let ready = match conflict.or_else(|| instability_reason(observed, cluster)) {
+    let obstacle = conflict
+        .or_else(|| instability_reason(observed, cluster))
+        .or_else(|| next.and_then(|_| disruption_reason(observed)));
+    let ready = match obstacle {
         Some(reason) => Err(reason),
         None => next.map_or(Ok(Vec::new()), |drill| {
             targets::plan_next_faults(drill, &[], observed, cluster)

@@ -87,6 +87,7 @@ pub struct ClusterModel {
     pub concurrent_runs: Vec<ConcurrentRun>,
     pub writer: Option<WriteStatistics>,
     pub is_account_changed: bool,
+    pub disruption_blocker: Option<String>,
     pub verified: bool,
     /// A write acknowledged at this time is lost.
     pub lost_write_at: Option<Timestamp>,
@@ -148,6 +149,7 @@ impl ClusterModel {
             concurrent_runs: Vec::new(),
             writer: None,
             is_account_changed: false,
+            disruption_blocker: None,
             verified: false,
             lost_write_at: None,
             last_acknowledged: now,
@@ -271,6 +273,7 @@ impl ClusterModel {
                 epoch: self.epoch,
                 is_primary_changing: false,
                 is_account_changed: self.is_account_changed,
+                disruption_blocker: self.disruption_blocker.clone(),
                 volume_bytes: 1 << 30,
                 instances,
                 scaling_down,

@@ -99,6 +99,7 @@ fn copy_spec(source: &MySQLClusterSpec, restore: RestoreSpec) -> MySQLClusterSpe
         max_replica_lag_seconds: source.max_replica_lag_seconds,
         failover: source.failover,
         maintenance_window: source.maintenance_window,
+        max_drain_wait: source.max_drain_wait,
         restore: Some(restore),
         adopt: None,
         source: None,

@@ -18,7 +18,7 @@ use super::{
     resources,
 };
 use crate::hash::{SPEC_HASH, job_spec_hash};
-use crate::labels::{Component, Labels, SAFE_TO_EVICT};
+use crate::labels::{Component, DO_NOT_DISRUPT, Labels, SAFE_TO_EVICT};
 use crate::pod::auxiliary::{AuxiliaryPod, workload_labels};
 use crate::pod::{self, environment, mount, read_only, to_strings};
 use crate::validate::ValidatedCluster;
@@ -28,10 +28,7 @@ use crate::{names, owner, quantity};
 const DEADLINE_BASE_SECONDS: i64 = 6 * 3600;
 const DEADLINE_SECONDS_PER_GIB: i64 = 300;
 /// An evicted Job starts from the beginning, so autoscalers must not remove its node.
-const DO_NOT_EVICT: [(&str, &str); 2] = [
-    ("karpenter.sh/do-not-disrupt", "true"),
-    (SAFE_TO_EVICT, "false"),
-];
+const DO_NOT_EVICT: [(&str, &str); 2] = [(DO_NOT_DISRUPT, "true"), (SAFE_TO_EVICT, "false")];
 
 /// The MySQLBackup that a Job executes.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -27,6 +27,8 @@ const FIRST_INSTANCE: InstanceGeneration = InstanceGeneration {
 };
 /// A restored copy of an archiver or Job would write to the original cluster's backups.
 const VELERO_EXCLUDE: &str = "velero.io/exclude-from-backup";
+/// The instances' longer period is for the shutdown of their mysqld.
+const TERMINATION_GRACE_SECONDS: i64 = 60;
 
 /// A Pod with one container that runs `katazuke`.
 pub(crate) struct AuxiliaryPod {
@@ -46,8 +48,7 @@ impl AuxiliaryPod {
         let instance_volumes = spec.volumes.take().unwrap_or_default();
         spec.hostname = None;
         spec.subdomain = None;
-        // The instances' longer period is for the shutdown of their mysqld.
-        spec.termination_grace_period_seconds = Some(pod::TERMINATION_GRACE_SECONDS);
+        spec.termination_grace_period_seconds = Some(TERMINATION_GRACE_SECONDS);
         let mut labels = image_check::labels_without_anti_affinity(cluster);
         labels.extend(selector_labels(&cluster.name, component));
         labels.insert(labels::MANAGED_BY.to_owned(), labels::KATAZUKE.to_owned());

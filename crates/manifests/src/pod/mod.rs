@@ -7,6 +7,7 @@ mod security;
 
 pub(crate) use security::{container_security, restricted_security_context};
 
+use crate::autoscalers::{self, ClusterPhase};
 use crate::hash::{self, SPEC_HASH, SPEC_HASH_VARIABLE, TEMPLATE_ANNOTATION, TEMPLATE_VERSION};
 use crate::labels::{self, Component};
 use crate::service::{PORT_AGENT, PORT_MYSQL, PORT_PROBES};
@@ -30,9 +31,8 @@ pub const MYSQLD_CONTAINER: &str = "mysqld";
 /// The init container that installs the agent.
 pub(crate) const AGENT_CONTAINER: &str = "agent";
 /// Time for a switchover and a clean shutdown when a Pod is deleted.
-pub(crate) const TERMINATION_GRACE_SECONDS: i64 = 60;
-/// The part of the grace period that precedes mysqld's shutdown: waiting for a switchover, becoming
-/// read-only, and a margin.
+const TERMINATION_GRACE_SECONDS: i64 = 300;
+/// The agent is given the grace period minus this, and derives the grace period from it.
 const SHUTDOWN_PREPARATION_SECONDS: i64 = 30;
 /// The smallest size limit of mysqld's temporary directory.
 const TMP_LIMIT_MIN_GIBIBYTES: i128 = 10;
@@ -60,11 +60,10 @@ pub fn pod(cluster: &ValidatedCluster, instance: InstanceGeneration, agent_image
     let mut spec = pod_spec(cluster, instance, init_container);
     customization::apply(&mut spec, &cluster.pod_template);
     let mut annotations = annotations.clone();
-    // Evicting a single instance is an outage.
-    if cluster.replicas > 1 && !annotations.contains_key(labels::SAFE_TO_EVICT) {
-        let keys = [labels::SAFE_TO_EVICT, labels::SAFE_TO_EVICT_BY_DEFAULT];
-        annotations.extend(keys.map(|key| (key.to_owned(), "true".to_owned())));
-    }
+    annotations.extend(autoscalers::default_annotations(
+        cluster,
+        ClusterPhase::Normal,
+    ));
     annotations.extend(spec_hash.map(|spec_hash| (SPEC_HASH.to_owned(), spec_hash)));
     let restart_hash = hash::compute_restart_hash(cluster, instance);
     annotations.extend(restart_hash.map(|value| (hash::RESTART_HASH.to_owned(), value)));
@@ -193,11 +192,12 @@ fn mysqld_container(cluster: &ValidatedCluster, instance: InstanceGeneration) ->
         layout::args::HOSTS_FILE,
         layout::ETC_HOSTS
     ));
-    if let Some(seconds) = cluster.pod_template.termination_grace_period_seconds {
-        let name = layout::args::SHUTDOWN_TIMEOUT_SECONDS;
-        let seconds = seconds - SHUTDOWN_PREPARATION_SECONDS;
-        args.push(format!("--{name}={seconds}"));
-    }
+    let grace_seconds = cluster.pod_template.termination_grace_period_seconds;
+    args.push(format!(
+        "--{}={}",
+        layout::args::SHUTDOWN_TIMEOUT_SECONDS,
+        grace_seconds.unwrap_or(TERMINATION_GRACE_SECONDS) - SHUTDOWN_PREPARATION_SECONDS
+    ));
     Container {
         name: MYSQLD_CONTAINER.to_owned(),
         image: Some(cluster.image.clone()),

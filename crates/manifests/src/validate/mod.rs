@@ -78,6 +78,7 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
         config_map_ref,
         components,
         max_replica_lag_seconds,
+        max_drain_wait,
         pod_template,
         primary_service,
         replica_service,
@@ -107,6 +108,7 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
     config.extend(validator.validate_components(&components));
     validator.validate_config_map_ref(config_map_ref.as_ref());
     validator.validate_replica_lag(max_replica_lag_seconds);
+    validator.validate_duration("spec.maxDrainWait", &max_drain_wait);
     validator.validate_pod_template(&pod_template);
     validator.validate_durations(failover, &rebuild);
     validator.validate_services(&primary_service, &replica_service);

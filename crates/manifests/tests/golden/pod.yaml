@@ -6,7 +6,7 @@ metadata:
     mysql.katazuke.dev/restart-hash: 2aca01cdfb3e10b3dcdece70a261e46be227ecc3c93b4aab6e8a4223e7aefda9
     mysql.katazuke.dev/safe-to-evict-by-default: 'true'
     mysql.katazuke.dev/spec-hash: 2b872d8208acb98d92660812e5a138a80acecb94180445b9eb38eb7bce1580c4
-    mysql.katazuke.dev/template: '5'
+    mysql.katazuke.dev/template: '6'
   labels:
     app.kubernetes.io/component: instance
     app.kubernetes.io/instance: shop
@@ -53,6 +53,7 @@ spec:
     - --generation=2
     - --memory-bytes=805306368
     - --hosts-file=/etc/hosts
+    - --shutdown-timeout-seconds=270
     command:
     - /katazuke/bin/katazuke
     image: localhost/katazuke/mysql:9.7
@@ -159,7 +160,7 @@ spec:
     seccompProfile:
       type: RuntimeDefault
   subdomain: shop
-  terminationGracePeriodSeconds: 60
+  terminationGracePeriodSeconds: 300
   volumes:
   - name: data
     persistentVolumeClaim:

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use katazuke_core::Ordinal;
+use katazuke_core::replication::disruption::BEHIND_SECONDS;
 use katazuke_core::storage::disk_space::DiskSpace;
 use katazuke_core::waits::UNRESPONSIVE_THRESHOLD_MILLISECONDS;
 use tokio::time::Instant;
@@ -261,8 +262,9 @@ fn without_load_statistics(state: &AgentState) -> AgentState {
         server.clients = 0;
         server.semi_sync.waiting = server.semi_sync.waiting.min(1);
         if let Some(replication) = &mut server.replication {
-            replication.lag_seconds = None;
-            replication.applier_waits = None;
+            // Crossing this threshold changes the PodDisruptionBudget.
+            let is_behind = replication.lag_seconds >= Some(BEHIND_SECONDS);
+            replication.lag_seconds = is_behind.then_some(BEHIND_SECONDS);
         }
     }
     state
@@ -365,6 +367,31 @@ mod tests {
         );
         let written = replica_frame(3, &format!("{a}:1-10,{b}:1"), &format!("{a}:6-12"));
         assert_eq!(cache.apply_frame(written, now), StateChange::Significant);
+    }
+
+    #[test]
+    fn changes_that_affect_planned_work_are_significant() {
+        use StateChange::{LoadStatistics, Significant};
+        use serde_json::json;
+        let mut state = json!(replica_frame(1, "", "").state);
+        let server = "/mysqld/server";
+        let replication = "/mysqld/server/replication";
+        for (parent, field, value, expected) in [
+            (replication, "lag_seconds", json!(4), LoadStatistics),
+            (replication, "lag_seconds", json!(5), Significant),
+            (replication, "lag_seconds", json!(6), LoadStatistics),
+            (replication, "lag_seconds", json!(0), Significant),
+            (replication, "applier_waits", json!("lock"), Significant),
+            (replication, "blocks_readers", json!(true), Significant),
+            (server, "donating", json!(true), Significant),
+            (server, "warmup", json!("Done"), Significant),
+            ("", "keeps_serving", json!(true), Significant),
+        ] {
+            let before = serde_json::from_value(state.clone()).unwrap();
+            state.pointer_mut(parent).unwrap()[field] = value;
+            let after = serde_json::from_value(state.clone()).unwrap();
+            assert_eq!(classify_change(&before, &after), expected, "{field}");
+        }
     }
 
     #[test]

@@ -7,6 +7,7 @@ pub mod label_repair;
 mod pvc_replacement;
 pub mod resources;
 pub(crate) mod role_labels;
+pub(crate) mod stale_holds;
 pub(crate) mod terminating_namespace;
 mod unmanaged_status;
 pub(crate) mod unreadable;

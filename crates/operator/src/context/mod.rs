@@ -25,7 +25,9 @@ use tokio::sync::{Semaphore, watch};
 use crate::agents::ConnectionPacer;
 use crate::events::{ClusterEvent, EventPublisher};
 use crate::k8s::budget::ApiBudget;
+use crate::k8s::cache::ClusterKey;
 use crate::metrics::Metrics;
+use crate::model::disruption;
 use crd_check::CrdSchemaCheck;
 use explanations::PassExplanations;
 use service_name_locks::ServiceNameLocks;
@@ -77,6 +79,14 @@ pub struct Context {
 }
 
 impl Context {
+    /// Whether the cluster's PodDisruptionBudget should allow no eviction. For an unreadable
+    /// cluster, the cache has an outdated status.
+    pub(crate) fn holds_evictions(&self, key: &ClusterKey) -> bool {
+        let cluster = self.caches.cluster(key);
+        !self.caches.clusters.is_unreadable(key)
+            && cluster.is_some_and(|it| disruption::holds_evictions(&it, (self.clock)()))
+    }
+
     /// Queues an Event about `object`.
     pub(crate) fn publish(&self, object: &impl Resource<DynamicType = ()>, event: ClusterEvent) {
         self.events.publish(&object.object_ref(&()), event);

@@ -144,6 +144,10 @@ pub enum EventReason {
     MaintenancePostponed,
     /// It starts, in the window or on request.
     MaintenanceStarted,
+    /// `spec.maxDrainWait` has elapsed, although an eviction would still cause harm.
+    DrainWaitExpired,
+    /// Client sessions that blocked a replica's applier were ended.
+    ApplierUnblocked,
     /// The spec refers to an object that does not exist.
     ReferenceMissing,
     /// Reconciling the owned objects failed.
@@ -299,6 +303,8 @@ impl EventReason {
             | Self::RestoreWarning
             | Self::NotReady
             | Self::DropSkipped
+            | Self::DrainWaitExpired
+            | Self::ApplierUnblocked
             | Self::PrimaryResumedAlone => EventType::Warning,
         }
     }

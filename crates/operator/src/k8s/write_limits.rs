@@ -27,6 +27,8 @@ const RECREATE_LIMIT: usize = 30;
 /// Role labels on Pods and PVCs, and EndpointSlices, change with every new primary. Delaying them
 /// would misroute clients.
 const ROUTING_WRITE_LIMIT: usize = 30;
+/// A PodDisruptionBudget is raised and lowered for each instance that restarts.
+const BUDGET_WRITE_LIMIT: usize = 30;
 /// The status is written at every step of a failover. This limit is reported but not enforced.
 const STATUS_WRITE_LIMIT: usize = 240;
 
@@ -52,6 +54,7 @@ impl ObjectPath {
     fn write_limit(&self) -> usize {
         match self.resource.as_str() {
             "pods" | "persistentvolumeclaims" | "endpointslices" => ROUTING_WRITE_LIMIT,
+            "poddisruptionbudgets" => BUDGET_WRITE_LIMIT,
             "mysqlclusters" => STATUS_WRITE_LIMIT,
             _ => DEFAULT_WRITE_LIMIT,
         }

@@ -87,6 +87,7 @@ fn populate_all_families(metrics: &Metrics) {
         ackers,
         acknowledgements,
         settings_drifted,
+        evictions_held,
         surplus_instances,
         unused_pvcs,
         ackers_removed,
@@ -132,7 +133,13 @@ fn populate_all_families(metrics: &Metrics) {
     for gauge in [epoch, instances_ready, ackers, acknowledgements] {
         gauge.get_or_create(shop).set(1);
     }
-    for gauge in [settings_drifted, surplus_instances, unused_pvcs, ca_expiry] {
+    for gauge in [
+        settings_drifted,
+        evictions_held,
+        surplus_instances,
+        unused_pvcs,
+        ca_expiry,
+    ] {
         gauge.get_or_create(shop).set(1);
     }
     for counter in [ackers_removed, failovers, switchovers] {

@@ -14,7 +14,7 @@ use crate::fake::test_env::TestEnv;
 const OPENAPI_PATH: &str = "apis/mysql.katazuke.dev/v1alpha1";
 
 /// Installs the CRD schema, optionally without one field of `status` or `status.ha`.
-fn install_schema(env: &TestEnv, without: Option<&str>) {
+pub(crate) fn install_schema(env: &TestEnv, without: Option<&str>) {
     let crd = serde_json::to_value(api::crd()).unwrap();
     let mut schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone();
     let status = &mut schema["properties"]["status"]["properties"];

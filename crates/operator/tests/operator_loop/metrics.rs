@@ -1,5 +1,7 @@
 //! The operator's per-cluster Prometheus metrics.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 
 use crate::clusters::{WAIT_TIMEOUT, start_healthy_cluster};
@@ -7,7 +9,7 @@ use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
 
 /// The value of the cluster's series with this name and these additional labels.
-fn sample_value(process: &OperatorProcess, name: &str, labels: &str) -> Option<f64> {
+pub(crate) fn sample_value(process: &OperatorProcess, name: &str, labels: &str) -> Option<f64> {
     let text = process.metrics.encode();
     let series = format!(r#"katazuke_cluster_{name}{{namespace="db",cluster="shop"{labels}}} "#);
     let value = text.lines().find_map(|line| line.strip_prefix(&series))?;
@@ -93,4 +95,41 @@ async fn exports_errant_transactions_and_certificate_expiry_per_instance() {
     )
     .await;
     assert_eq!(per_instance("errant_transactions"), [Some(0.0); 3]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn write_gap_includes_the_scan_of_the_binary_log() {
+    let env = TestEnv::new(24, &[("shop", 3)]);
+    let process = start_healthy_cluster(&env, "shop", 3).await;
+    env.with_model("shop", sim::SimulatedCluster::stop_writing);
+    env.advance(Duration::from_secs(20)).await;
+    env.simulation.lock().unwrap().adjust_state = Some(|state| {
+        if let wire::MysqldState::Running { server } = &mut state.mysqld {
+            // Writing the application's account would be a completed commit.
+            server.app_ready = true;
+            if let Some(replication) = &mut server.replication {
+                replication.position = wire::BinlogPosition::default();
+            }
+        }
+    });
+    env.api.change("mysqlclusters", "shop", |shop| {
+        shop["metadata"]["annotations"]["mysql.katazuke.dev/switchover"] = json!("r-1");
+    });
+    let switchover = |env: &TestEnv| env.status("shop")["lastSwitchover"].clone();
+    env.wait_until("a switchover", WAIT_TIMEOUT, |env| {
+        switchover(env).is_object()
+    })
+    .await;
+    env.advance(Duration::from_secs(4)).await;
+    let gap = |env: &TestEnv| switchover(env)["writeGapMilliseconds"].as_u64();
+    assert_eq!(gap(&env), None);
+
+    env.simulation.lock().unwrap().adjust_state = None;
+    env.wait_until("the write gap", WAIT_TIMEOUT, |env| gap(env).is_some())
+        .await;
+    assert!(matches!(gap(&env), Some(4_000..6_000)), "{:?}", gap(&env));
+    assert_eq!(
+        sample_value(&process, "write_gap_seconds_count", ""),
+        Some(1.0)
+    );
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use api::MySQLCluster;
 use katazuke_core::record::{Ordinal, Record};
+use katazuke_core::replication::disruption::BudgetAdvice;
 use katazuke_core::{Judgement, Observed, Plan, notation};
 use tokio::time::Instant;
 
@@ -21,6 +22,7 @@ pub(super) struct PassDecision {
     pub observed: Observed,
     pub judgement: Judgement,
     pub plan: Plan,
+    pub budget: BudgetAdvice,
     pub due: DueActions,
     /// The rollback archives of reachable instances with a readable volume.
     pub archives: BTreeMap<Ordinal, Vec<wire::RollbackArchive>>,

@@ -77,17 +77,16 @@ impl ManagedCluster {
         self.last_written = Some(written);
     }
 
-    /// Patches the status if it differs from `base`. Returns whether it was written.
+    /// Patches the status if it differs from `base`. Returns the result if it was written.
     pub(super) async fn write_status(
         &mut self,
         base: &MySQLCluster,
         desired: &MySQLClusterStatus,
-    ) -> Result<bool, PassError> {
-        let Some(written) = patch_status(&self.client, base, desired).await? else {
-            return Ok(false);
-        };
-        self.record_write(Arc::new(written));
-        Ok(true)
+    ) -> Result<Option<Arc<MySQLCluster>>, PassError> {
+        let written = patch_status(&self.client, base, desired)
+            .await?
+            .map(Arc::new);
+        Ok(written.inspect(|it| self.record_write(it.clone())))
     }
 }
 

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use api::MySQLCluster;
 use katazuke_core::record::Ordinal;
+use katazuke_core::replication::disruption::advise_budget;
 use katazuke_core::{Classified, Plan, Situation, judge_classified, plan_classified};
 use time::OffsetDateTime;
 use tokio::time::Instant;
@@ -16,7 +17,7 @@ use tracing::Instrument;
 
 use super::act::delays::ActionDelays;
 use super::act::results::ActionResults;
-use super::act::{ActionContext, execute_actions};
+use super::act::{ActionContext, execute_actions, expedite_replicas};
 use super::cleanup::{LastKnownGtids, PostDeletionCleanup};
 use super::decision::{DecisionLog, PassDecision};
 use super::error::PassError;
@@ -28,7 +29,7 @@ use super::notices::notices_by_instance;
 use super::observe::observer::Observer;
 use super::priority::request_priority;
 use super::requeue::{
-    API_ERROR_BACKOFF, MIN_PASS_INTERVAL, Requeue, Timers, is_waiting, next_requeue,
+    API_ERROR_BACKOFF, MIN_PASS_INTERVAL, Requeue, Timers, follows_progress, next_requeue,
 };
 use super::status::writer::{StatusWriter, report_invalid_record};
 use super::{backup, resource_requests};
@@ -107,11 +108,14 @@ impl HaReconciler {
             return Ok(Requeue::Never);
         };
         self.cluster.context.term.check()?;
+        self.metrics
+            .update_hold(&self.cluster.context, &self.cluster.key);
         let agents = self.poll_agents(&cached)?;
         let resources = self.cluster.shared.resource_report();
         self.delays.reset_on_new_spec(resources.generation);
 
         let mut decision = self.decide(cached, &agents, &resources)?;
+        self.metrics.observe_commits(&decision.observed);
         let priority = request_priority(&decision, Instant::now());
         self.cluster.shared.wake.priority.set(priority);
         if self.needs_live_record(&decision) {
@@ -181,6 +185,7 @@ impl HaReconciler {
         let mut plan = plan_classified(&classified, &judgement);
         backup::wait_for_restore(&self.cluster, &base, &observed, &mut judgement, &mut plan);
         Ok(PassDecision {
+            budget: advise_budget(&classified),
             due: self
                 .delays
                 .due_actions(&observed, judgement.situation, &plan, resources),
@@ -214,9 +219,9 @@ impl HaReconciler {
         } = &self.cluster;
         self.observer.update_waits(observed);
         self.decisions.record(decision);
-        shared
-            .wake
-            .set_wake_on_progress(is_waiting(observed, judgement));
+        shared.wake.set_wake_on_progress(
+            follows_progress(decision) || self.metrics.write_gap().awaits_commits(),
+        );
         self.store_explanation(decision, resources);
         if !self.is_starting_up() {
             self.metrics.update_cluster(observed, judgement, resources);
@@ -239,9 +244,16 @@ impl HaReconciler {
             valid_spec: resources.valid_spec.as_deref(),
         };
         let mut results = ActionResults::new(decision.base.clone());
+        let awaited_commits = self.metrics.write_gap().awaits_commits();
         for executed in &execute_actions(&action_context, &decision.due.actions).await {
             results.add(decision, executed, &mut self.delays, &mut self.metrics);
+            self.metrics
+                .record_freeze(&decision.observed, executed, &self.agents);
             self.observer.record_result(&decision.observed, executed);
+        }
+        if !awaited_commits && self.metrics.write_gap().awaits_commits() {
+            // The replicas' next reports mark the end of the write gap.
+            expedite_replicas(&action_context);
         }
         if results.record_written {
             self.cluster.record_write(results.base.clone());

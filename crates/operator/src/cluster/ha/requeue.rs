@@ -6,13 +6,15 @@
 use std::time::Duration;
 
 use katazuke_core::observed::Agent;
+use katazuke_core::replication::disruption::BudgetAdvice;
 use katazuke_core::waits::{
     UNRESPONSIVE_THRESHOLD_MILLISECONDS, next_timeout_milliseconds, timed_conditions,
 };
-use katazuke_core::{Judgement, Observed, Situation};
+use katazuke_core::{Judgement, Observed, Plan, Situation};
 
 use super::act::results::ActionResults;
 use super::decision::PassDecision;
+use crate::model::disruption::stored_disruption;
 
 /// The longest time between passes. It covers retention periods and a healthy cluster's lag.
 const RESYNC_INTERVAL: Duration = Duration::from_secs(15);
@@ -24,6 +26,8 @@ const IDLE_REQUEUE_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_THRESHOLD: Duration = Duration::from_mins(1);
 /// The interval while an agent runs a job, which keeps backups from competing with a clone.
 const JOB_REQUEUE_INTERVAL: Duration = Duration::from_secs(5);
+/// The interval while evictions are held, at which the time limit is checked.
+const HOLD_REQUEUE_INTERVAL: Duration = Duration::from_secs(1);
 /// Timers that agents measure advance only with their frames, so they can be due several times.
 const MIN_TIMEOUT_DELAY: Duration = Duration::from_millis(50);
 /// The delay after the API server rejects an action.
@@ -74,7 +78,8 @@ pub(super) fn next_requeue(
         Some(ACTIVE_REQUEUE_INTERVAL)
     };
     let observed = &decision.observed;
-    let timeout = is_waiting(observed, &decision.judgement)
+    let is_held = stored_disruption(&decision.base).is_some_and(|it| !it.limit_reached);
+    let timeout = follows_progress(decision)
         .then(|| next_timeout_milliseconds(observed))
         .flatten()
         .map(|milliseconds| Duration::from_millis(milliseconds).max(MIN_TIMEOUT_DELAY));
@@ -85,6 +90,7 @@ pub(super) fn next_requeue(
         timers.action_due,
         (!timers.has_reported).then_some(ACTIVE_REQUEUE_INTERVAL),
         has_job(observed).then_some(JOB_REQUEUE_INTERVAL),
+        is_held.then_some(HOLD_REQUEUE_INTERVAL),
     ];
     Requeue::After(
         delays
@@ -100,7 +106,16 @@ fn has_job(observed: &Observed) -> bool {
 }
 
 /// Whether timeouts and replication progress can change the decision.
-pub(super) fn is_waiting(observed: &Observed, judgement: &Judgement) -> bool {
+pub(super) fn follows_progress(decision: &PassDecision) -> bool {
+    // A rollout or a switchover can wait for replicas whose lag is too small to be reported.
+    let has_waiting_work =
+        decision.judgement.situation == Situation::Healthy && decision.plan != Plan::Settled;
+    has_waiting_work
+        || decision.budget != BudgetAdvice::Release
+        || is_waiting(&decision.observed, &decision.judgement)
+}
+
+fn is_waiting(observed: &Observed, judgement: &Judgement) -> bool {
     match judgement.situation {
         Situation::Paused | Situation::Offline | Situation::Deleting => {
             observed.record.transition.is_some()

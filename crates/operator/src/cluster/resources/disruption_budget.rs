@@ -19,7 +19,9 @@ pub(super) async fn reconcile_pdb(
     let Some(mut desired) = objects.desired_pdb(valid_spec) else {
         return Ok(());
     };
-    if !is_bootstrapped(pass.resource) {
+    if pass.context.holds_evictions(pass.key) {
+        manifests::hold_evictions(&mut desired);
+    } else if !is_bootstrapped(pass.resource) {
         manifests::allow_unready_evictions(&mut desired);
     }
     let live = objects.pdbs.get(&desired.name_any()).cloned();

@@ -364,6 +364,9 @@ impl SimulatedAgent {
             .copied();
         state.disk = disk.unwrap_or_default();
         super::images::adjust_state(&self.pod.image, &mut state);
+        if let Some(adjust) = self.simulation.lock().unwrap().adjust_state {
+            adjust(&mut state);
+        }
         let archives = self.simulation.lock().unwrap().archives.clone();
         state.archives = archives.get(&state.instance).cloned().unwrap_or_default();
         Some((

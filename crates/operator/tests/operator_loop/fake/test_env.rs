@@ -47,6 +47,8 @@ pub(crate) struct SimulationState {
     pub(crate) unresponsive: BTreeSet<String>,
     /// Rollback archives by instance name.
     pub(crate) archives: BTreeMap<String, Vec<wire::RollbackArchive>>,
+    /// Changes the state that every agent reports.
+    pub(crate) adjust_state: Option<fn(&mut wire::AgentState)>,
     /// Disk usage by instance name.
     pub(crate) disks: BTreeMap<String, wire::DiskUsage>,
     /// Agent warnings and repairs by instance name.

@@ -5,6 +5,9 @@
 //! and the API server. Commands are not delayed while clients may be waiting, nor are the
 //! safety-critical `FenceSelf` and `SemiSync`. Backoff is kept in memory and resets on a leader
 //! change.
+//!
+//! The plan keeps sending a refused `Freeze` or an ineffective `UnblockApplier`, so these are
+//! delayed in every situation, and only their first result is an Event.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,10 +17,15 @@ use katazuke_core::record::Ordinal;
 use katazuke_core::{Action, AgentCommand, Observed, Situation, Version};
 use tokio::time::Instant;
 
+use crate::cluster::terminating_namespace::RejectionOccurrence;
+
 const MIN_BACKOFF: Duration = Duration::from_millis(500);
 const MAX_BACKOFF: Duration = Duration::from_secs(10);
 const MAX_CREATE_BACKOFF: Duration = Duration::from_mins(1);
+const MAX_UNBLOCK_BACKOFF: Duration = Duration::from_secs(2);
 const CREATE_INSTANCE: &str = "CreateInstance";
+const FREEZE: &str = "Freeze";
+const UNBLOCK_APPLIER: &str = "UnblockApplier";
 
 #[derive(Debug, Default)]
 pub(crate) struct CommandBackoff {
@@ -45,22 +53,25 @@ impl CommandBackoff {
         action: &Action,
         at: Instant,
         message: &str,
-    ) {
+    ) -> RejectionOccurrence {
         let Some(key) = backoff_key(action) else {
-            return;
+            return RejectionOccurrence::First;
         };
         let version = observed.record.version;
         let max = match key.1 {
             CREATE_INSTANCE => MAX_CREATE_BACKOFF,
+            // A terminating primary has little time for its switchover.
+            FREEZE => MIN_BACKOFF,
+            UNBLOCK_APPLIER => MAX_UNBLOCK_BACKOFF,
             _ => MAX_BACKOFF,
         };
-        let mut backoff = self
-            .failures
-            .get(&key)
-            .filter(|previous| {
-                previous.version == version && at.saturating_duration_since(previous.at) < 2 * max
-            })
-            .map_or(Backoff::new(MIN_BACKOFF, max), |previous| previous.backoff);
+        let previous = self.failures.remove(&key).filter(|previous| {
+            previous.version == version
+                && at.saturating_duration_since(previous.at) < 2 * max.max(MAX_BACKOFF)
+        });
+        let mut backoff = previous
+            .as_ref()
+            .map_or(Backoff::new(MIN_BACKOFF, max), |it| it.backoff);
         let failure = FailedAttempt {
             version,
             at,
@@ -69,10 +80,14 @@ impl CommandBackoff {
             message: message.to_owned(),
         };
         self.failures.insert(key, failure);
+        match (previous, key.1) {
+            (Some(_), FREEZE | UNBLOCK_APPLIER) => RejectionOccurrence::Repeated,
+            _ => RejectionOccurrence::First,
+        }
     }
 
     pub(crate) fn record_success(&mut self, action: &Action) {
-        if let Some(key) = backoff_key(action) {
+        if let Some(key) = backoff_key(action).filter(|_| !is_paced_after_success(action)) {
             self.failures.remove(&key);
         }
     }
@@ -103,7 +118,9 @@ impl CommandBackoff {
             Situation::Healthy | Situation::Degraded | Situation::Offline
         ) && observed.record.transition.is_none();
         let delayed = |action: &Action| {
-            let key = backoff_key(action).filter(|key| may_back_off || key.1 == CREATE_INSTANCE)?;
+            let key = backoff_key(action).filter(|key| {
+                may_back_off || matches!(key.1, CREATE_INSTANCE | FREEZE | UNBLOCK_APPLIER)
+            })?;
             let failure = self.failures.get(&key)?;
             let delayed = failure.version == observed.record.version
                 && now.saturating_duration_since(failure.at) < failure.delay;
@@ -113,6 +130,11 @@ impl CommandBackoff {
         actions.retain(|action| delayed(action).is_none());
         message
     }
+}
+
+/// `UnblockApplier` succeeds even if it finds no session to end, and is then planned again.
+pub(super) fn is_paced_after_success(action: &Action) -> bool {
+    matches!(backoff_key(action), Some((_, UNBLOCK_APPLIER)))
 }
 
 fn backoff_key(action: &Action) -> Option<(Ordinal, &'static str)> {
@@ -173,6 +195,38 @@ mod tests {
         assert_eq!(count_attempts(Situation::Degraded, 60), 10);
         assert_eq!(count_attempts(Situation::Offline, 60), 10);
         assert_eq!(count_attempts(Situation::WritesWaiting, 60), 240);
+    }
+
+    #[test]
+    fn resent_commands_are_paced_and_reported_once() {
+        let observed = scenario::parse_snapshot("record: v=7 e=2 primary=0/a k=1").unwrap();
+        let freeze = AgentCommand::Freeze {
+            id: "r".to_owned(),
+            wait_milliseconds: 1_000,
+            target: None,
+        };
+        for (command, attempts) in [(freeze, 120), (AgentCommand::UnblockApplier, 32)] {
+            let action = Action::SendCommand {
+                to: Ordinal(0),
+                uuid: None,
+                command,
+            };
+            let mut backoff = CommandBackoff::default();
+            let start = Instant::now();
+            let mut occurrences = Vec::new();
+            for now in (0..6_000).map(|pass| start + Duration::from_millis(10) * pass) {
+                let mut due = vec![action.clone()];
+                backoff.remove_delayed_commands(&observed, Situation::SwitchingOver, &mut due, now);
+                occurrences.extend(
+                    due.iter()
+                        .map(|it| backoff.record_failure(&observed, it, now, "blocked")),
+                );
+            }
+            let events = occurrences
+                .iter()
+                .filter(|it| **it == RejectionOccurrence::First);
+            assert_eq!((occurrences.len(), events.count()), (attempts, 1));
+        }
     }
 
     #[test]

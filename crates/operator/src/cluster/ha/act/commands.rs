@@ -11,10 +11,12 @@ use wire::{Command, CommandRequest, MysqlEndpoint, RecordRevision, Topology};
 use crate::pki::InstanceName;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
-/// Added to the wait time of a `Freeze` command to get its timeout. The agent first waits for
-/// proxies to hold their sessions.
+/// Before a freeze, the agent looks for blocking sessions, checks the target and waits for proxies
+/// to hold their sessions.
+pub(super) const FREEZE_PREPARATION_MILLISECONDS: u64 = 4_000 + wire::proxy::HOLD_MILLISECONDS;
+/// Added to the wait time of a `Freeze` command to get its timeout.
 const FREEZE_TIMEOUT_MARGIN: Duration =
-    Duration::from_millis(3_000 + wire::proxy::HOLD_MILLISECONDS);
+    Duration::from_millis(FREEZE_PREPARATION_MILLISECONDS + 3_000);
 
 pub(crate) struct ClusterIdentity<'a> {
     pub name: &'a str,

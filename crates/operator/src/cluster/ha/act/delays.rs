@@ -71,7 +71,7 @@ impl ActionDelays {
         self.commands.record_success(action);
     }
 
-    /// Starts or extends a backoff. Only a terminating namespace yields `Repeated`.
+    /// Starts or extends a backoff. A `Repeated` failure needs no further Event.
     pub(super) fn record_failure(
         &mut self,
         observed: &Observed,
@@ -80,14 +80,16 @@ impl ActionDelays {
     ) -> RejectionOccurrence {
         let at = executed.finished_at;
         let error = executed.result.as_ref().err();
+        let mut occurrence = RejectionOccurrence::First;
         if error.is_none_or(ActionError::is_creation_rejected) {
-            self.commands
+            occurrence = self
+                .commands
                 .record_failure(observed, executed.action, at, message);
         }
         if error.is_some_and(ActionError::is_namespace_terminating) {
             self.namespace.record_rejection(at, message)
         } else {
-            RejectionOccurrence::First
+            occurrence
         }
     }
 }

@@ -205,7 +205,7 @@ async fn send_command(
     let reply = if matches!(agent_command, AgentCommand::Freeze { .. }) {
         tokio::select! {
             biased;
-            never = expedite_replicas(ctx) => match never {},
+            never = keep_expediting(ctx) => match never {},
             reply = sending => reply,
         }
     } else {
@@ -233,18 +233,18 @@ async fn send_command(
     })
 }
 
-/// Asks the semi-sync replicas for faster progress reports. A request lasts one second, so it is
-/// renewed for as long as proxies may delay the freeze.
-async fn expedite_replicas(ctx: &ActionContext<'_>) -> Infallible {
+/// Asks the semi-sync replicas for faster progress reports, for one second.
+pub(super) fn expedite_replicas(ctx: &ActionContext<'_>) {
+    let ackers = ctx.observed.record.ackers.iter();
+    let clients = ackers.filter_map(|member| ctx.agents.client(member.ordinal));
+    clients.for_each(AgentClient::expedite);
+}
+
+/// Renews that request for as long as the agent may prepare a freeze.
+async fn keep_expediting(ctx: &ActionContext<'_>) -> Infallible {
     const INTERVAL_MILLISECONDS: u64 = 500;
-    let renewals = match ctx.cluster.spec.proxy {
-        Some(_) => wire::proxy::HOLD_MILLISECONDS / INTERVAL_MILLISECONDS,
-        None => 0,
-    };
-    for _ in 0..=renewals {
-        let ackers = ctx.observed.record.ackers.iter();
-        let clients = ackers.filter_map(|member| ctx.agents.client(member.ordinal));
-        clients.for_each(AgentClient::expedite);
+    for _ in 0..=commands::FREEZE_PREPARATION_MILLISECONDS / INTERVAL_MILLISECONDS {
+        expedite_replicas(ctx);
         tokio::time::sleep(Duration::from_millis(INTERVAL_MILLISECONDS)).await;
     }
     std::future::pending().await

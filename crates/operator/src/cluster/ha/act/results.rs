@@ -7,6 +7,7 @@ use katazuke_core::record::{Ordinal, Record, TransitionPhase, TransitionType};
 use katazuke_core::replication::switchover::switchover_cause;
 use katazuke_core::{Action, Observed, Plan, notation};
 
+use super::backoff::is_paced_after_success;
 use super::delays::ActionDelays;
 use super::{ActionOutcome, ExecutedAction};
 use crate::agents::saturating_millis;
@@ -45,15 +46,15 @@ impl PendingReport {
         &mut self,
         observed: &Observed,
         after: &Record,
-        metrics: &mut ClusterMetrics,
+        metrics: &ClusterMetrics,
     ) {
         let (Some(ended), None) = (&observed.record.transition, &after.transition) else {
             return;
         };
-        let gap = metrics.end_transition(ended);
         if ended.step != TransitionPhase::Promoting {
             return;
         }
+        metrics.count_primary_change(ended.kind);
         let name =
             |ordinal: Option<Ordinal>| ordinal.map(|it| observed.name(it)).unwrap_or_default();
         let mut change = PrimaryChangeStatus {
@@ -61,7 +62,8 @@ impl PendingReport {
             from: name(ended.from),
             to: name(after.primary_ordinal()),
             reason: switchover_cause(&ended.id),
-            write_gap_milliseconds: gap.and_then(|gap| u64::try_from(gap.as_millis()).ok()),
+            // The status writer adds it once it has ended.
+            write_gap_milliseconds: None,
         };
         match ended.kind {
             TransitionType::Failover => {
@@ -110,7 +112,7 @@ impl ActionResults {
         let observed = &decision.observed;
         log_result(&observed.cluster, executed);
         self.add_action_event(observed, executed, delays);
-        metrics.record_result(executed);
+        metrics.record_result(observed, executed);
         match (executed.action, &executed.result) {
             (Action::WriteRecord(after), Ok(ActionOutcome::RecordWritten(cluster))) => {
                 self.record_written = true;
@@ -148,9 +150,11 @@ impl ActionResults {
         let Some(event) = events::action_event(observed, executed) else {
             return;
         };
-        if let Err(_) | Ok(ActionOutcome::Refused { .. } | ActionOutcome::Failed(_)) =
-            executed.result
-        {
+        let has_failed = matches!(
+            executed.result,
+            Err(_) | Ok(ActionOutcome::Refused { .. } | ActionOutcome::Failed(_))
+        );
+        if has_failed || is_paced_after_success(executed.action) {
             let message = &event.event.message;
             self.pending
                 .failure_message

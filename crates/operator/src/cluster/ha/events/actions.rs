@@ -146,6 +146,12 @@ fn command_event(
              semi-sync replicas. Rows read now may be lost if it fails."
                 .to_owned(),
         )),
+        AgentCommand::UnblockApplier => Some((
+            EventReason::ApplierUnblocked,
+            "The replication applier waited for a lock, so any client session that held it was \
+             ended. Avoid long transactions on replicas during schema changes."
+                .to_owned(),
+        )),
         AgentCommand::FenceSelf => Some(self_fence_event(observed, target)),
         AgentCommand::Clone { .. } => {
             Some((EventReason::InstanceCloning, "Cloning started.".to_owned()))

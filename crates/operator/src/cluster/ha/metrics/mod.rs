@@ -10,13 +10,15 @@ use std::time::Duration;
 use api::MySQLClusterStatus;
 use katazuke_core::conditions::InstanceReport;
 use katazuke_core::observed::Role;
-use katazuke_core::record::{Record, Transition, TransitionPhase, TransitionType};
+use katazuke_core::record::{Record, TransitionType};
 use katazuke_core::requests::approval::AnnotationKind;
 use katazuke_core::{Action, AgentCommand, Judgement, Observed};
 use tokio::time::Instant;
 
 use super::act::{ActionOutcome, ExecutedAction};
-use crate::context::ResourceReport;
+use crate::agents::{AgentPool, AgentSnapshot};
+use crate::context::{Context, ResourceReport};
+use crate::k8s::cache::ClusterKey;
 use crate::metrics::{
     ClusterLabels, ErrorStep, InstanceLabels, Metrics, RefusalLabels, RoleLabel, RoleLabels,
     StepLabels,
@@ -113,12 +115,61 @@ impl ClusterMetrics {
             .set_conditions(&self.labels, &status.conditions);
     }
 
+    pub(super) fn update_hold(&self, context: &Context, key: &ClusterKey) {
+        let gauge = self.metrics.evictions_held.get_or_create(&self.labels);
+        gauge.set(context.holds_evictions(key).into());
+    }
+
+    pub(super) fn write_gap(&self) -> &WriteGapTimer {
+        &self.write_gap
+    }
+
+    /// Starts the write gap at a successful freeze, without the time in which the agent looked
+    /// ahead while clients still wrote. Older agents report none, and block writes at once.
+    pub(super) fn record_freeze(
+        &mut self,
+        observed: &Observed,
+        executed: &ExecutedAction<'_>,
+        agents: &AgentPool,
+    ) {
+        if let Action::SendCommand { to, command, .. } = executed.action
+            && let (AgentCommand::Freeze { .. }, Ok(ActionOutcome::Done)) =
+                (command, &executed.result)
+        {
+            let look_ahead = match agents.snapshot(Instant::now()).get(to) {
+                Some(AgentSnapshot::Reachable(agent)) => agent.state.freeze_look_ahead_milliseconds,
+                Some(AgentSnapshot::Unreachable { .. }) | None => 0,
+            };
+            let duration = executed.finished_at - executed.started_at;
+            let blocked_at = executed.started_at + Duration::from_millis(look_ahead).min(duration);
+            self.write_gap.record_freeze(observed, blocked_at);
+        }
+    }
+
+    /// Ends the write gap if commits can complete.
+    pub(super) fn observe_commits(&mut self, observed: &Observed) {
+        if self.write_gap.awaits_commits() {
+            self.write_gap.observe(observed, Instant::now());
+            self.export_write_gap();
+        }
+    }
+
+    fn export_write_gap(&self) {
+        let Self {
+            metrics, labels, ..
+        } = self;
+        if let Some(seconds) = self.write_gap.result().map(|gap| gap.as_secs_f64()) {
+            metrics.write_gap.get_or_create(labels).observe(seconds);
+            metrics.write_gap_last.get_or_create(labels).set(seconds);
+        }
+    }
+
     /// Notes when the primary was last known to accept writes.
     pub(super) fn record_writable(&mut self, at: Option<Instant>) {
         self.write_gap.record_writable(at);
     }
 
-    pub(super) fn record_result(&mut self, executed: &ExecutedAction<'_>) {
+    pub(super) fn record_result(&mut self, observed: &Observed, executed: &ExecutedAction<'_>) {
         match (executed.action, &executed.result) {
             (
                 Action::SendCommand { command, .. },
@@ -132,7 +183,12 @@ impl ClusterMetrics {
                     ..
                 },
                 Ok(ActionOutcome::Done | ActionOutcome::Started),
-            ) => self.write_gap.stop(executed.finished_at),
+            ) => {
+                if self.write_gap.result().is_none() {
+                    self.write_gap.record_open(observed, executed.finished_at);
+                    self.export_write_gap();
+                }
+            }
             (_, Ok(_)) => {}
             (_, Err(error)) => self.metrics.count_error(ErrorStep::Action, error.reason()),
         }
@@ -152,9 +208,7 @@ impl ClusterMetrics {
 
     /// Times transitions and counts removed semi-sync replicas across an HA record update.
     pub(super) fn record_update(&mut self, before: &Record, after: &Record, at: Instant) {
-        if !is_changing_primary(before) && is_changing_primary(after) {
-            self.write_gap.start();
-        }
+        self.write_gap.record_update(before, after);
         if before.primary_ordinal() == after.primary_ordinal()
             && before.ackers.len() > after.ackers.len()
         {
@@ -178,26 +232,15 @@ impl ClusterMetrics {
         }
     }
 
-    /// Counts a completed failover or switchover, and returns its write gap.
-    pub(super) fn end_transition(&mut self, ended: &Transition) -> Option<Duration> {
-        let gap = self.write_gap.take_duration();
-        if ended.step != TransitionPhase::Promoting {
-            return None;
-        }
-        let Self {
-            metrics, labels, ..
-        } = &*self;
-        if let Some(seconds) = gap.map(|gap| gap.as_secs_f64()) {
-            metrics.write_gap.get_or_create(labels).observe(seconds);
-            metrics.write_gap_last.get_or_create(labels).set(seconds);
-        }
-        let completed = match ended.kind {
-            TransitionType::Failover => &metrics.failovers,
-            TransitionType::Switchover => &metrics.switchovers,
-            TransitionType::Reconfigure => return gap,
+    /// Counts a completed failover or switchover.
+    pub(super) fn count_primary_change(&self, kind: TransitionType) {
+        let completed = match kind {
+            TransitionType::Failover => &self.metrics.failovers,
+            TransitionType::Switchover => &self.metrics.switchovers,
+            TransitionType::Reconfigure => return,
         };
-        completed.get_or_create(labels).inc();
-        gap
+        completed.get_or_create(&self.labels).inc();
+        self.export_write_gap();
     }
 }
 

@@ -3,9 +3,13 @@
 //! The status has no continuously changing values, so a stable cluster causes no writes.
 //! `status.ha` is left unchanged; only `act` writes it.
 
+mod disruption;
 pub(super) mod writer;
 
-use api::{InstanceStatus, MySQLCluster, MySQLClusterStatus, PrimaryChangeStatus, RetainedVolume};
+use api::{
+    DisruptionStatus, InstanceStatus, MySQLCluster, MySQLClusterStatus, PrimaryChangeStatus,
+    RetainedVolume,
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition as KubeCondition, Time};
 use k8s_openapi::jiff::Timestamp;
 use katazuke_core::conditions::{self, Condition, InstanceReport};
@@ -38,6 +42,7 @@ pub(super) struct StatusInputs<'a> {
     pub notices: &'a PublishedNotices,
     pub switchover: Option<PrimaryChangeStatus>,
     pub failover: Option<PrimaryChangeStatus>,
+    pub disruption: Option<DisruptionStatus>,
     /// The first rejected or failed action, which explains a lack of progress.
     pub failure_message: Option<String>,
 }
@@ -94,6 +99,7 @@ pub(super) fn build_status(
             .or_else(|| previous.last_switchover.clone()),
         last_failover: failover.clone().or_else(|| previous.last_failover.clone()),
         maintenance: resources.postponed_work(Some(previous)).cloned(),
+        disruption: inputs.disruption.clone(),
         retained_volumes: match &observed.unused_pvcs {
             Seen::Present(unused) => unused
                 .iter()
@@ -156,6 +162,7 @@ pub(super) fn invalid_record_status(
     }
     status.situation = Some(RECORD_UNREADABLE.to_owned());
     status.why = Some(why);
+    status.disruption = None;
     status.backup_state = Some(BACKUP_STATE_UNKNOWN.to_owned());
     status
 }
@@ -198,6 +205,10 @@ pub(super) fn only_messages_differ(
     let without_messages = |status: &MySQLClusterStatus| {
         let mut status = status.clone();
         status.why = None;
+        if let Some(disruption) = &mut status.disruption {
+            disruption.reason.clear();
+            disruption.message.clear();
+        }
         for condition in &mut status.conditions {
             condition.message.clear();
         }

@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
+use api::{MySQLClusterStatus, PrimaryChangeStatus};
 use katazuke_core::Plan;
 use tokio::time::Instant;
 
+use super::disruption::{DisruptionTracker, expiry_event};
 use super::{StatusInputs, build_status, invalid_record_status, now, only_messages_differ};
+use crate::agents::saturating_millis;
 use crate::cluster::ha::act::results::{ActionResults, PendingReport};
 use crate::cluster::ha::decision::PassDecision;
 use crate::cluster::ha::error::PassError;
@@ -14,6 +17,7 @@ use crate::cluster::ha::metrics::{ClusterMetrics, is_changing_primary};
 use crate::cluster::ha::notices::PublishedNotices;
 use crate::context::ResourceReport;
 use crate::events::{ClusterEvent, EventReason};
+use crate::model::disruption::stored_disruption;
 use crate::model::record::RecordParseError;
 
 /// The longest that a status write is deferred, for message-only changes or a change of primary.
@@ -24,6 +28,12 @@ pub(in crate::cluster::ha) struct StatusWriter {
     /// Since when a failover or switchover has deferred status updates.
     deferred_since: Option<Instant>,
     written_at: Option<Instant>,
+    disruption: DisruptionTracker,
+    /// An outdated CRD removed `status.disruption` from the last write.
+    is_disruption_pruned: bool,
+    /// The latest change of primary. Its write gap can end after its transition.
+    switchover: Option<PrimaryChangeStatus>,
+    failover: Option<PrimaryChangeStatus>,
 }
 
 impl StatusWriter {
@@ -37,6 +47,7 @@ impl StatusWriter {
         results: ActionResults,
     ) -> Result<(), PassError> {
         let ActionResults { base, pending, .. } = results;
+        self.update_primary_change(&pending, metrics);
         // After an HA record update, the next pass runs immediately and writes the status.
         if results.record_written && !pending.has_primary_change() {
             return Ok(());
@@ -49,8 +60,11 @@ impl StatusWriter {
             resources,
             backup: &cluster.shared.backup.report(base.status.as_ref()),
             notices,
-            switchover: pending.switchover,
-            failover: pending.failover,
+            switchover: self.switchover.clone(),
+            failover: self.failover.clone(),
+            disruption: self
+                .disruption
+                .next_status(decision, (cluster.context.clock)()),
             failure_message: pending.failure_message,
         };
         let previous = base.status.clone().unwrap_or_default();
@@ -59,21 +73,49 @@ impl StatusWriter {
         let recently_written = self
             .written_at
             .is_some_and(|at| at.elapsed() < MAX_STATUS_DELAY);
-        if recently_written && only_messages_differ(&previous, &desired) {
+        self.is_disruption_pruned &= desired.disruption.is_some();
+        let storable = self.without_pruned_fields(&previous, &desired);
+        if storable == previous || (recently_written && only_messages_differ(&previous, &storable))
+        {
             return Ok(());
         }
-        // The CRD of 0.1.1 prunes this field, which would otherwise be written in every pass.
-        if self.written_at.is_some() && previous.backup_state.is_none() {
-            let mut stored = desired.clone();
-            stored.backup_state = None;
-            if stored == previous {
-                return Ok(());
+        if let Some(written) = cluster.write_status(&base, &desired).await? {
+            self.written_at = Some(Instant::now());
+            self.is_disruption_pruned =
+                desired.disruption.is_some() && stored_disruption(&written).is_none();
+            if let Some(event) = expiry_event(&base, &written) {
+                cluster.context.publish(&*written, event);
             }
         }
-        if cluster.write_status(&base, &desired).await? {
-            self.written_at = Some(Instant::now());
-        }
         Ok(())
+    }
+
+    fn update_primary_change(&mut self, pending: &PendingReport, metrics: &ClusterMetrics) {
+        if pending.has_primary_change() {
+            self.switchover.clone_from(&pending.switchover);
+            self.failover.clone_from(&pending.failover);
+        }
+        if let Some(change) = self.switchover.as_mut().or(self.failover.as_mut())
+            && let Some(gap) = metrics.write_gap().result()
+        {
+            change.write_gap_milliseconds = Some(saturating_millis(gap));
+        }
+    }
+
+    /// Omits the fields that an outdated CRD prunes, which would otherwise be written in every pass.
+    fn without_pruned_fields(
+        &self,
+        previous: &MySQLClusterStatus,
+        desired: &MySQLClusterStatus,
+    ) -> MySQLClusterStatus {
+        let mut stored = desired.clone();
+        if self.written_at.is_some() && previous.backup_state.is_none() {
+            stored.backup_state = None;
+        }
+        if self.is_disruption_pruned {
+            stored.disruption = None;
+        }
+        stored
     }
 
     /// The time until changes that only affect messages may be written again.

@@ -2,17 +2,14 @@
 
 pub(super) mod admission;
 mod adoption;
+mod autoscalers;
 pub(super) mod health;
 pub(super) mod pending_reasons;
 
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::Pod;
-use kube::api::Patch;
 use kube::{Api, ResourceExt};
-use manifests::FieldManager;
-use manifests::labels::{SAFE_TO_EVICT, SAFE_TO_EVICT_BY_DEFAULT};
-use serde_json::{Value, json};
 
 use super::apply::kind;
 use super::apply::repair::{RepairPatch, apply_repair};
@@ -21,13 +18,12 @@ use super::owned_objects::OwnedObjects;
 use super::pass::Pass;
 use crate::cluster::label_repair;
 use crate::k8s::ownership::is_created_by;
-use crate::k8s::params::patch_params;
 use crate::model::ordinal::parse_ordinal;
 use crate::model::validated_spec::ValidatedSpec;
 use adoption::delete_adopted_cluster_pod;
 
 /// Restores the owner reference and identity labels of each Pod, and deletes Pods left by an
-/// adopted cluster. Scaling also changes the annotation for cluster-autoscaler.
+/// adopted cluster. Also updates the annotations for node autoscalers.
 pub(super) async fn reconcile_pods(
     pass: Pass<'_>,
     valid_spec: &ValidatedSpec,
@@ -46,7 +42,9 @@ pub(super) async fn reconcile_pods(
         }
         let repair = RepairPatch::restore_owner(&valid_spec.cluster, &**pod);
         outcome = apply_repair(pass, &**pod, repair).await.and(outcome);
-        outcome = update_safe_to_evict(pass, pod, &desired).await.and(outcome);
+        outcome = autoscalers::update_annotations(pass, valid_spec, pod)
+            .await
+            .and(outcome);
         let drifted = label_repair::drifted_labels(desired.labels(), pod.labels());
         if drifted.is_empty() {
             continue;
@@ -54,30 +52,6 @@ pub(super) async fn reconcile_pods(
         outcome = restore_pod_labels(pass, pod, &drifted).await.and(outcome);
     }
     outcome
-}
-
-async fn update_safe_to_evict(
-    pass: Pass<'_>,
-    pod: &Pod,
-    desired: &Pod,
-) -> Result<(), ReconcileError> {
-    let Some(annotations) = safe_to_evict_patch(pod, desired) else {
-        return Ok(());
-    };
-    if pass.write_delay(pod).is_some() {
-        return Ok(());
-    }
-    let metadata = json!({"annotations": annotations, "resourceVersion": pod.resource_version()});
-    let patch = Patch::Merge(json!({"metadata": metadata}));
-    let params = patch_params(FieldManager::Pods);
-    let api: Api<Pod> = pass.api();
-    match api.patch(&pod.name_any(), &params, &patch).await {
-        // The Pod's change triggers another pass.
-        Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),
-        result => result.map(drop).map_err(|source| {
-            ReconcileError::api("annotate", kind::<Pod>(), &pod.name_any(), source)
-        }),
-    }
 }
 
 async fn restore_pod_labels(
@@ -103,43 +77,4 @@ async fn restore_pod_labels(
         pass.publish(event);
     }
     Ok(())
-}
-
-/// Adds or removes the operator's default. A value from any other source is left alone.
-fn safe_to_evict_patch(pod: &Pod, desired: &Pod) -> Option<Value> {
-    let has_default = |pod: &Pod| pod.annotations().contains_key(SAFE_TO_EVICT_BY_DEFAULT);
-    let value = match pod.annotations().get(SAFE_TO_EVICT).map(String::as_str) {
-        None if has_default(desired) => json!("true"),
-        Some("true") if has_default(pod) && !has_default(desired) => Value::Null,
-        None | Some(_) => return None,
-    };
-    Some(json!({SAFE_TO_EVICT: value, SAFE_TO_EVICT_BY_DEFAULT: value}))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn changes_only_the_default_for_the_autoscaler() {
-        let pod = |annotations: &Value| -> Pod {
-            serde_json::from_value(json!({"metadata": {"annotations": annotations}})).unwrap()
-        };
-        let both = |value: Value| json!({SAFE_TO_EVICT: value, SAFE_TO_EVICT_BY_DEFAULT: value});
-        let default = both(json!("true"));
-        let none = json!({});
-        for (actual, desired, patch) in [
-            (&none, &default, Some(default.clone())),
-            (&default, &none, Some(both(Value::Null))),
-            (&default, &default, None),
-            (&json!({SAFE_TO_EVICT: "false"}), &default, None),
-            (&json!({SAFE_TO_EVICT: "true"}), &none, None),
-        ] {
-            assert_eq!(
-                safe_to_evict_patch(&pod(actual), &pod(desired)),
-                patch,
-                "{actual}"
-            );
-        }
-    }
 }
