@@ -1,7 +1,7 @@
 //! The agent's command-line options. Its identity is not read from the volume, which may come from
 //! another cluster.
 
-use std::{net::IpAddr, path::PathBuf};
+use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 use clap::Args;
 use mysql_async::{ClientIdentity, SslOpts};
@@ -13,6 +13,9 @@ pub(crate) const SOCKET_FILE: &str = "mysqld.sock";
 pub(crate) const ADMIN_PASSWORD_FILE: &str = "administrator";
 /// The same for the read-only account.
 pub(crate) const READER_PASSWORD_FILE: &str = "reader";
+
+/// The part of the grace period that `--shutdown-timeout-seconds` leaves out.
+const SHUTDOWN_PREPARATION: Duration = Duration::from_secs(30);
 
 /// Arguments of `agent run`. Default paths and ports match the Pod spec.
 #[derive(Debug, Clone, Args)]
@@ -71,7 +74,7 @@ pub struct Options {
     /// The container's memory limit, or else its request. Sizes mysqld's buffers.
     #[arg(long)]
     pub memory_bytes: Option<u64>,
-    /// Time allowed for a clean shutdown before mysqld is killed.
+    /// The Pod's termination grace period minus 30 s. All limits of a shutdown derive from it.
     #[arg(long, default_value_t = 30)]
     pub shutdown_timeout_seconds: u64,
     /// A writable hosts file, in which the agent lists the other instances' addresses.
@@ -86,6 +89,13 @@ pub struct Options {
 }
 
 impl Options {
+    /// The time from SIGTERM until the kubelet kills the container.
+    pub(crate) fn grace_period(&self) -> Duration {
+        // The cap keeps deadlines representable.
+        let seconds = self.shutdown_timeout_seconds.min(u32::MAX.into());
+        Duration::from_secs(seconds) + SHUTDOWN_PREPARATION
+    }
+
     /// TLS options for connecting to MySQL with this instance's certificate.
     pub(crate) fn client_tls(&self) -> SslOpts {
         let path = |file| self.tls_path(file).into();

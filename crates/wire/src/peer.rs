@@ -1,5 +1,6 @@
 //! The agent-to-agent status API, used for autonomous recovery while no operator is connected
-//! (section 12). A response is a snapshot and does not bind the peer's future behavior.
+//! (section 12) and around a freeze. A response is a snapshot and does not bind the peer's future
+//! behavior.
 
 use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
@@ -48,6 +49,12 @@ pub struct TopologyMember {
 pub struct PeerStatusRequest {
     /// UID of the MySQLCluster. Agents of other clusters reject the request.
     pub cluster_uid: String,
+    /// Transactions that the peer should apply before it answers. Older agents ignore this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait_for: Option<GtidSet>,
+    /// The limit for `wait_for`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait_milliseconds: Option<u64>,
 }
 
 /// The status that an agent reports to a peer.
@@ -75,6 +82,9 @@ pub struct PeerStatus {
     /// The persisted topology, which is current only on the primary.
     #[serde(default)]
     pub topology: Option<Topology>,
+    /// Whether mysqld applied `wait_for` in time; `None` if unknown or the agent is older.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub has_applied: Option<bool>,
 }
 
 /// The replication status of a peer.

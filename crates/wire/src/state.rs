@@ -58,6 +58,9 @@ pub struct AgentState {
     /// A terminating primary will wait more than 10 s longer for a switchover.
     #[serde(default)]
     pub keeps_serving: bool,
+    /// How long the latest `Freeze` that blocked writes ran before it did so.
+    #[serde(default)]
+    pub freeze_look_ahead_milliseconds: u64,
     /// Durable proof that the last shutdown confirmed no waiting commit: before it, mysqld was
     /// read-only and offline with this `gtid_executed`, and no commit waited.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -5,7 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, timeout};
 use wire::{CommandOutcome, RecordRevision, RejectionReason};
 
 use crate::error::CommandError;
@@ -17,8 +17,11 @@ use crate::state::record_store::RecordStore;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
 
-/// Limit for the whole operation, after which mysqld is considered hung.
+/// Limit for stopping the receiver, and for any answer, after which mysqld is considered hung.
 const FENCE_TIMEOUT: Duration = Duration::from_secs(7);
+/// How long another command may hold the command connection while mysqld answers polls.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
+const RESPONSE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Setting `offline_mode` either takes about 1 ms or hangs (fact 10).
 const OFFLINE_MODE_TIMEOUT: Duration = Duration::from_millis(200);
@@ -35,35 +38,70 @@ pub(crate) async fn fence(
         // mysqld starts with replication stopped, so it cannot acknowledge.
         return Ok(CommandOutcome::Done);
     }
-    let fenced =
-        tokio::time::timeout(FENCE_TIMEOUT, fence_running(agent, &running, revision)).await;
-    let reason = match fenced {
-        Ok(Ok(())) => return Ok(CommandOutcome::Done),
-        Ok(Err(
+    let fenced = tokio::select! {
+        fenced = fence_running(agent, &running, revision) => fenced,
+        () = wait_until_unresponsive(agent, FENCE_TIMEOUT) => {
+            Err(CommandError::failed("mysqld is unresponsive"))
+        }
+    };
+    let error = match fenced {
+        Ok(()) => return Ok(CommandOutcome::Done),
+        Err(
             error @ CommandError::Refused {
                 refusal: RejectionReason::Stale,
                 ..
             },
-        )) => return Err(error),
-        Ok(Err(error)) => error.to_string(),
-        Err(_) => "timed out on the command connection".to_owned(),
+        ) => return Err(error),
+        Err(error) => error,
     };
-    tracing::warn!(error = %reason, "failed to stop the replication receiver; killing mysqld");
+    // Only a change of primary cannot wait for a shutdown. A refusal never counts as a fence.
+    let stored = agent.published.get().last_topology;
+    if running.child.is_shutdown_requested()
+        && stored.is_some_and(|stored| stored.topology.transition.is_none())
+    {
+        return Err(CommandError::wrong_state("mysqld is shutting down"));
+    }
+    tracing::warn!(%error, "failed to stop the replication receiver; killing mysqld");
     running.child.kill().await;
     Ok(CommandOutcome::Done)
 }
 
+/// Returns once mysqld has answered no poll for `limit`, counted from this call at the earliest.
+pub(super) async fn wait_until_unresponsive(agent: &Agent, limit: Duration) {
+    let started = Instant::now();
+    loop {
+        // In steady mode, polls are seconds apart.
+        agent.published.activate();
+        sleep(RESPONSE_CHECK_INTERVAL).await;
+        let unanswered = agent.mysqld_slot.heartbeat().unanswered_milliseconds;
+        if Duration::from_millis(unanswered).min(started.elapsed()) >= limit {
+            return;
+        }
+    }
+}
+
+/// Waits for the command connection, because its current user could start the receiver again.
 async fn fence_running(
     agent: &Arc<Agent>,
     running: &RunningMysqld,
     revision: RecordRevision,
 ) -> Result<(), CommandError> {
-    let mut context = CommandSession::acquire_for_version(revision, agent, running).await?;
+    let timed_out = |_| CommandError::failed("timed out on the command connection");
+    let acquiring = CommandSession::acquire_for_version(revision, agent, running);
+    let mut context = timeout(SESSION_TIMEOUT, acquiring)
+        .await
+        .map_err(timed_out)??;
+    timeout(FENCE_TIMEOUT, stop_acknowledging(&mut context))
+        .await
+        .map_err(timed_out)?
+}
+
+async fn stop_acknowledging(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
     let server = context.observe().await?;
     if server.replication.is_none() {
         return Ok(());
     }
-    stop_receiver(&mut context).await?;
+    stop_receiver(context).await?;
     context
         .execute("SET GLOBAL rpl_semi_sync_replica_enabled=OFF")
         .await?;
@@ -99,7 +137,7 @@ pub(crate) async fn kill_mysqld(mysqld_slot: &MysqldSlot) {
     {
         tracing::info!(%error, "failed to set offline_mode before killing mysqld");
     }
-    running.child.kill().await;
+    running.child.abort().await;
     wait_for_recorded_exit(mysqld_slot, &running).await;
 }
 

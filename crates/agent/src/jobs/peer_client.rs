@@ -3,6 +3,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use dial::http1;
+use gtid::GtidSet;
 use hyper::Method;
 use katazuke_core::{
     autonomous::{PeerReplication, PeerReport},
@@ -10,6 +11,7 @@ use katazuke_core::{
     record::Version,
 };
 use rustls::pki_types::{InvalidDnsNameError, ServerName};
+use serde::{Serialize, de::DeserializeOwned};
 use tokio::{net::TcpStream, time::timeout};
 use tokio_rustls::TlsConnector;
 use wire::{PeerStatus, PeerStatusRequest, TopologyMember};
@@ -20,6 +22,8 @@ use crate::tls::config::{TlsError, client_config};
 
 /// Limits the whole request, and thereby the age of a response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
+/// The part of a limit that is left for the network and the peer's login to mysqld.
+const TRANSIT_TIME: Duration = Duration::from_millis(500);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PeerRequestError {
@@ -40,16 +44,52 @@ pub(crate) enum PeerRequestError {
     Request(#[from] http1::RequestError),
     #[error("{0}")]
     InvalidResponse(String),
-    #[error("no response within {} ms", REQUEST_TIMEOUT.as_millis())]
-    Timeout,
+    #[error("no response within {} ms", .0.as_millis())]
+    Timeout(Duration),
 }
 
 pub(crate) async fn request_peer_status(
     options: &Options,
     member: &TopologyMember,
 ) -> Result<PeerStatus, PeerRequestError> {
-    let exchange = timeout(REQUEST_TIMEOUT, send_status_request(options, member)).await;
-    let status = exchange.unwrap_or(Err(PeerRequestError::Timeout))?;
+    let request = PeerStatusRequest {
+        cluster_uid: options.cluster_uid.clone(),
+        wait_for: None,
+        wait_milliseconds: None,
+    };
+    exchange(options, member, &request, REQUEST_TIMEOUT).await
+}
+
+/// Whether the member applies `gtids` in time to answer within `limit`. `None` if its agent cannot
+/// tell.
+pub(crate) async fn wait_until_applied(
+    options: &Options,
+    member: &TopologyMember,
+    gtids: GtidSet,
+    limit: Duration,
+) -> Result<Option<bool>, PeerRequestError> {
+    let request = PeerStatusRequest {
+        cluster_uid: options.cluster_uid.clone(),
+        wait_for: Some(gtids),
+        wait_milliseconds: limit
+            .saturating_sub(TRANSIT_TIME)
+            .as_millis()
+            .try_into()
+            .ok(),
+    };
+    Ok(exchange(options, member, &request, limit)
+        .await?
+        .has_applied)
+}
+
+async fn exchange(
+    options: &Options,
+    member: &TopologyMember,
+    request: &PeerStatusRequest,
+    limit: Duration,
+) -> Result<PeerStatus, PeerRequestError> {
+    let response = timeout(limit, post(options, member, wire::PATH_PEER, request)).await;
+    let status: PeerStatus = response.unwrap_or(Err(PeerRequestError::Timeout(limit)))?;
     if status.instance != member.instance {
         return Err(PeerRequestError::InvalidResponse(format!(
             "the response came from a different instance, {}",
@@ -59,10 +99,13 @@ pub(crate) async fn request_peer_status(
     Ok(status)
 }
 
-async fn send_status_request(
+/// Sends a request to the member's agent. The caller limits the time.
+pub(crate) async fn post<T: DeserializeOwned>(
     options: &Options,
     member: &TopologyMember,
-) -> Result<PeerStatus, PeerRequestError> {
+    path: &str,
+    request: &impl Serialize,
+) -> Result<T, PeerRequestError> {
     let TopologyMember { host, port, .. } = member;
     let connect = |source| PeerRequestError::Connect {
         host: host.clone(),
@@ -88,11 +131,8 @@ async fn send_status_request(
             member.instance
         )));
     }
-    let request = PeerStatusRequest {
-        cluster_uid: options.cluster_uid.clone(),
-    };
-    let body = serde_json::to_string(&request).map_err(http1::RequestError::from)?;
-    let response = http1::send(stream, Method::POST, host, wire::PATH_PEER, body).await?;
+    let body = serde_json::to_string(request).map_err(http1::RequestError::from)?;
+    let response = http1::send(stream, Method::POST, host, path, body).await?;
     Ok(http1::json(response)?)
 }
 

@@ -176,6 +176,12 @@ impl ChildProcess {
         self.is_shutdown_requested.load(Ordering::Relaxed)
     }
 
+    /// Kills the child in order to stop it. Like a clean shutdown, this is not a failed start.
+    pub(crate) async fn abort(&self) -> ChildExitStatus {
+        self.is_shutdown_requested.store(true, Ordering::Relaxed);
+        self.kill().await
+    }
+
     /// Sends SIGKILL and waits until the child is reaped.
     pub(crate) async fn kill(&self) -> ChildExitStatus {
         self.signal(Signal::SIGKILL);

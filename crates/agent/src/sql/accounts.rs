@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, fmt::Write, time::Duration};
 use sha2::{Digest, Sha256};
 
 use super::quote;
-use super::session::{Session, SqlError, column_text, column_texts, first_text};
+use super::session::{Session, SqlError, column_texts, first_text};
 use crate::options::Options;
 use crate::tls::certificate::SubjectPattern;
 
@@ -206,7 +206,10 @@ async fn require_all_threads_visible(session: &mut Session) -> Result<(), SqlErr
 
 /// Kills the connections of `users` and confirms that they are closed. Also waits for logins in
 /// progress, which may have passed the account lock check already.
-async fn disconnect_users(session: &mut Session, users: &[String]) -> Result<(), SqlError> {
+pub(crate) async fn disconnect_users(
+    session: &mut Session,
+    users: &[String],
+) -> Result<(), SqlError> {
     if users.is_empty() {
         return Ok(());
     }
@@ -259,12 +262,27 @@ pub(crate) fn ignore_unknown_thread(killed: Result<(), SqlError>) -> Result<(), 
     }
 }
 
+/// Up to this number, killing a session twice is cheaper than another query.
+const FEW_CLIENTS: usize = 16;
+/// `offline_mode` kills all unprivileged sessions at once, but thousands take a while to exit. Only
+/// this deprecated table shows which are already killed.
+const NOT_KILLED_QUERY: &str =
+    "SELECT id AS id FROM information_schema.processlist WHERE command <> 'Killed'";
+
 /// Kills all sessions except those of the system, the agent and peers.
 pub(crate) async fn kill_clients(session: &mut Session) -> Result<(), SqlError> {
     require_all_threads_visible(session).await?;
     let query = format!("SELECT processlist_id AS id {}", from_client_sessions());
-    let clients = session.query(&query).await?;
-    for id in clients.iter().filter_map(|row| column_text(row, "id")) {
+    let mut clients = connection_ids(session, &query).await?;
+    if clients.len() > FEW_CLIENTS {
+        match connection_ids(session, NOT_KILLED_QUERY).await {
+            Ok(alive) => clients.retain(|id| alive.contains(id)),
+            Err(error) => {
+                tracing::debug!(%error, "failed to list the sessions that are not killed");
+            }
+        }
+    }
+    for id in clients {
         kill_connection(session, &id).await?;
     }
     Ok(())

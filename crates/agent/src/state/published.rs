@@ -42,6 +42,7 @@ impl PublishedState {
             mysqld: MysqldState::Gated { last_exit: None },
             terminating: false,
             keeps_serving: false,
+            freeze_look_ahead_milliseconds: 0,
             orderly_stop: None,
             job: None,
             job_failure: None,

@@ -76,6 +76,7 @@ impl RecordStore {
             state.last_topology = record.last_topology();
             state.self_fenced = record.self_fenced;
             state.not_strict = record.not_strict;
+            state.orderly_stop = record.orderly_stop;
             let autonomous = AutonomousStatus {
                 blocked_reason: state
                     .autonomous

@@ -53,6 +53,10 @@ pub(crate) struct AgentRecord {
     /// Set if the primary resumed autonomously under this version.
     #[serde(default)]
     pub(crate) resumed: Option<AutonomousResume>,
+    /// `gtid_executed` when the agent shut mysqld down, read-only, offline and with no commit
+    /// waiting. Removed before the next mysqld accepts any command.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) orderly_stop: Option<GtidSet>,
 }
 
 /// A topology and its cluster UID, since a volume may come from another cluster.

@@ -198,6 +198,8 @@ async fn peer_and_operator_routes_require_matching_certificates() {
     let request = |uid: &str| {
         serde_json::to_vec(&wire::PeerStatusRequest {
             cluster_uid: uid.to_owned(),
+            wait_for: None,
+            wait_milliseconds: None,
         })
         .unwrap()
     };
@@ -222,6 +224,7 @@ async fn peer_and_operator_routes_require_matching_certificates() {
             replication: None,
             executed: Some(GtidSet::default()),
             topology: None,
+            has_applied: None,
         }
     );
     let (status, body) = instance

@@ -32,7 +32,7 @@ use crate::state::Agent;
 use crate::state::published::PublishedState;
 use crate::state::record_store::RecordStore;
 use crate::volume::record::{AgentRecord, AutonomousResume};
-pub(crate) use peer_status::local_peer_status;
+pub(crate) use peer_status::answer_peer;
 
 const OPERATOR_TIMEOUT: Duration = Duration::from_millis(OPERATOR_TIMEOUT_MILLISECONDS);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

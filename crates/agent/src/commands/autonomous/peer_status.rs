@@ -2,17 +2,60 @@
 //! it takes effect, so the reported state predates any fence with a higher version. The status is a
 //! snapshot and can change immediately.
 
+use std::time::Duration;
+
+use gtid::GtidSet;
 use wire::{MysqldState, PeerReplicaStatus, PeerStatus, PeerStatusRequest, VolumeState};
 
 use crate::commands::require_own_cluster;
 use crate::error::CommandError;
+use crate::sql::quote;
+use crate::sql::session::{Session, first_text};
 use crate::state::Agent;
 
-pub(crate) fn local_peer_status(
+/// Below the statement timeout.
+const WAIT_MILLISECONDS_MAX: u64 = 3_000;
+
+pub(crate) async fn answer_peer(
     agent: &Agent,
     request: &PeerStatusRequest,
 ) -> Result<PeerStatus, CommandError> {
     require_own_cluster(&agent.options, &request.cluster_uid)?;
+    let has_applied = match &request.wait_for {
+        Some(gtids) => {
+            wait_until_applied(agent, gtids, request.wait_milliseconds.unwrap_or_default()).await
+        }
+        None => None,
+    };
+    Ok(PeerStatus {
+        has_applied,
+        ..local_peer_status(agent)?
+    })
+}
+
+/// Asks mysqld, because the published state can be a poll behind. A separate connection keeps
+/// commands from waiting.
+async fn wait_until_applied(agent: &Agent, gtids: &GtidSet, milliseconds: u64) -> Option<bool> {
+    let Some(running) = agent.mysqld_slot.running() else {
+        return Some(false);
+    };
+    // Zero would mean no limit.
+    let limit = Duration::from_millis(milliseconds.clamp(1, WAIT_MILLISECONDS_MAX));
+    let query = format!(
+        "SELECT WAIT_FOR_EXECUTED_GTID_SET({}, {}) AS timed_out",
+        quote::literal(&gtids.to_string()),
+        limit.as_secs_f64()
+    );
+    match Session::lazy(running.login.clone()).query(&query).await {
+        Ok(rows) => first_text(&rows, "timed_out").map(|timed_out| timed_out == "0"),
+        Err(error) => {
+            tracing::warn!(%error, "failed to wait for the primary's transactions");
+            None
+        }
+    }
+}
+
+fn local_peer_status(agent: &Agent) -> Result<PeerStatus, CommandError> {
     let state = agent.published.get();
     let (uuid, received, executed, follows) = match (&state.mysqld, &state.volume) {
         (MysqldState::Running { server }, _) => {
@@ -55,5 +98,6 @@ pub(crate) fn local_peer_status(
         replication: follows,
         executed: executed.cloned(),
         topology: record.last_topology.map(|stored| stored.topology),
+        has_applied: None,
     })
 }

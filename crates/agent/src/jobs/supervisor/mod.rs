@@ -10,9 +10,10 @@ use std::{
     time::Duration,
 };
 
+use gtid::GtidSet;
 use nix::sys::signal::Signal;
 use tokio::time::sleep;
-use wire::{MysqldExit, MysqldState, RecordRevision};
+use wire::{MysqldExit, MysqldState, RecordRevision, VolumeState};
 
 use crate::error::{CommandError, failed_to};
 use crate::jobs::maintenance::accounts::missing_row_statements;
@@ -106,13 +107,33 @@ async fn supervise(
     handle_exit(&agent, &running, &config, exit_status, oom_kill).await;
 }
 
-/// Marks the epoch as not strict as soon as a shutdown begins. An interrupted shutdown leaves no
-/// Stop event, but may already have confirmed waiting commits.
+/// Marks the epoch as not strict as soon as a shutdown begins, unless it is an orderly stop. An
+/// interrupted shutdown leaves no Stop event, but may already have confirmed waiting commits.
 async fn watch_for_shutdown(record_store: &RecordStore, running: &RunningMysqld) {
     running.child.log.wait_for_shutdown_start().await;
-    if let Some(serving) = lock(&running.state).serving {
+    record_shutdown(record_store, running);
+}
+
+fn record_shutdown(record_store: &RecordStore, running: &RunningMysqld) {
+    let serving = lock(&running.state).serving;
+    if let Some(serving) = serving
+        && orderly_stop(record_store).is_none()
+    {
         record_store.record_ack_violation(serving);
     }
+}
+
+/// Once mysqld has started, this is its own proof, because startup removes an earlier one.
+fn orderly_stop(record_store: &RecordStore) -> Option<GtidSet> {
+    record_store.get()?.orderly_stop
+}
+
+/// Whether the binlog grew after the proof, as a privileged session can still cause (fact 30).
+fn is_orderly_stop_refuted(agent: &Agent) -> bool {
+    orderly_stop(&agent.record_store).is_some_and(|proof| {
+        let volume = agent.published.get().volume;
+        !matches!(volume, VolumeState::Data { on_disk } if proof.contains(&on_disk.binlog))
+    })
 }
 
 async fn handle_exit(
@@ -130,14 +151,16 @@ async fn handle_exit(
     let failures = &agent.mysqld_slot.failed_starts;
     let failed_starts = if startup_complete {
         0
+    } else if running.child.is_shutdown_requested() {
+        failures.load(Ordering::Relaxed)
     } else {
         failures.fetch_add(1, Ordering::Relaxed) + 1
     };
     running.child.log.read_to_end().await;
     // Even an interrupted shutdown confirms waiting commits (fact 5).
     let shut_down = code == Some(0) || running.child.log.shutdown_has_begun();
-    if let Some(serving) = serving.filter(|_| shut_down) {
-        agent.record_store.record_ack_violation(serving);
+    if shut_down {
+        record_shutdown(&agent.record_store, running);
     }
     // A shutdown or a fence during startup says nothing about the configuration.
     let was_signaled = [Signal::SIGKILL, Signal::SIGTERM]
@@ -171,6 +194,9 @@ async fn handle_exit(
         tokio::task::spawn_blocking(move || reader.volume_status.refresh(&known)).await
     {
         tracing::error!(%error, "failed to scan the volume after mysqld exited");
+    }
+    if let Some(serving) = serving.filter(|_| shut_down && is_orderly_stop_refuted(agent)) {
+        agent.record_store.record_ack_violation(serving);
     }
     agent.mysqld_slot.set_running(None);
     agent.published.publish(|state| {
@@ -293,6 +319,11 @@ async fn complete_startup(
     if let Err(error) = config.selected.record_success(&agent.options) {
         tracing::warn!(%error, "failed to save the working my.cnf");
     }
+    // The proof must not outlast the moment from which a command can enable writes.
+    let cleared = agent
+        .record_store
+        .update(|record| record.orderly_stop = None);
+    cleared.map_err(|error| SqlError::unexpected("startup", error))?;
     lock(&running.state).startup_complete = true;
     agent.mysqld_slot.failed_starts.store(0, Ordering::Relaxed);
     Ok(())

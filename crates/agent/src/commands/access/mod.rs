@@ -1,6 +1,9 @@
 //! Commands that enable and disable writes and client access. A server counts as read-only only
 //! after `SET GLOBAL super_read_only` has returned (fact 9).
 
+pub(super) mod blockers;
+mod look_ahead;
+
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -50,6 +53,9 @@ pub(crate) async fn enable_writes(
     require_not_fenced(&state, revision)?;
     if state.terminating {
         return Err(CommandError::wrong_state("the Pod is being deleted"));
+    }
+    if context.running.child.is_shutdown_requested() {
+        return Err(CommandError::wrong_state("mysqld is shutting down"));
     }
     let server = context.observe().await?;
     if server.is_replica() {
@@ -144,8 +150,38 @@ fn record_required_acks(context: &CommandSession<'_>, revision: RecordRevision, 
     }
 }
 
+/// `Freeze`. An open primary first checks that clients would not have to wait long. An older operator
+/// names no target, and its timeout leaves no room for that.
+pub(crate) async fn freeze(
+    context: &mut CommandSession<'_>,
+    bound: Duration,
+    target: Option<&str>,
+) -> Result<CommandOutcome, CommandError> {
+    if !lock(&context.running.state).is_open_primary() {
+        return disable_writes(context, bound).await;
+    }
+    let started = Instant::now();
+    let state = context.agent.published.get();
+    if state.terminating {
+        look_ahead::end_blockers(context, target.filter(|_| state.keeps_serving)).await?;
+    } else if let Some(target) = target {
+        look_ahead::check(context, target).await?;
+    }
+    let elapsed = u64::try_from(started.elapsed().as_millis()).unwrap_or_default();
+    let published = &context.agent.published;
+    published.publish(|state| state.freeze_look_ahead_milliseconds = elapsed);
+    if !state.terminating {
+        return disable_writes(context, bound).await;
+    }
+    let ending = blockers::end_continuously(context).await?;
+    tokio::select! {
+        outcome = disable_writes(context, bound) => outcome,
+        never = ending => match never {},
+    }
+}
+
 /// Disables writes and client access. If `super_read_only` times out, the server keeps serving.
-pub(crate) async fn disable_writes(
+async fn disable_writes(
     context: &mut CommandSession<'_>,
     bound: Duration,
 ) -> Result<CommandOutcome, CommandError> {
@@ -257,6 +293,7 @@ async fn describe_blocking_sessions(context: &mut CommandSession<'_>) -> String 
 pub(crate) async fn enable_replica_reads(
     context: &mut CommandSession<'_>,
 ) -> Result<CommandOutcome, CommandError> {
+    crate::operations::account_window::require_closed(context.running)?;
     let server = context.observe().await?;
     if !server.replication.is_some_and(|it| it.applier) || !server.read_only {
         return Err(CommandError::wrong_state(

@@ -1,0 +1,107 @@
+//! Refuses a freeze that would stall clients, while they are still being served. This only predicts
+//! the outcome: the safety of a switchover does not depend on it.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use wire::RejectionReason;
+
+use super::blockers::{self, Blocker, STATEMENT_GRACE_PERIOD};
+use crate::error::CommandError;
+use crate::jobs::peer_client;
+use crate::operations::CommandSession;
+
+/// The operator's timeout for `Freeze` includes this.
+const TOTAL_TIMEOUT: Duration = Duration::from_secs(4);
+/// A statement that continues for longer prevents a switchover that can wait.
+const STATEMENT_TIMEOUT: Duration = Duration::from_millis(1500);
+/// How long one `Freeze` waits for ended sessions to roll back.
+const ROLLBACK_TIMEOUT: Duration = Duration::from_millis(750);
+/// Includes the request to the target's agent.
+const TARGET_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// For a switchover that can wait. No session is ended.
+pub(super) async fn check(
+    context: &mut CommandSession<'_>,
+    target: &str,
+) -> Result<(), CommandError> {
+    let deadline = Instant::now() + TOTAL_TIMEOUT;
+    require_short_statements(context, deadline).await?;
+    // In this order, because the target must also apply a long statement that has just finished.
+    require_current_target(context, target, deadline).await?;
+    // A batch job may have begun its next statement meanwhile.
+    require_short_statements(context, deadline).await
+}
+
+/// For a Pod that is being deleted. Blocking sessions are ended once `target`, if any, is ready.
+/// Until then they have the chance to finish.
+pub(super) async fn end_blockers(
+    context: &mut CommandSession<'_>,
+    target: Option<&str>,
+) -> Result<(), CommandError> {
+    let started = Instant::now();
+    let deadline = started + TOTAL_TIMEOUT;
+    let found = blockers::find(&mut context.session, started + STATEMENT_GRACE_PERIOD).await?;
+    if let Some(target) = target {
+        require_current_target(context, target, deadline).await?;
+    }
+    if found.is_empty() {
+        return Ok(());
+    }
+    let remaining = blockers::end(context, &found, Instant::now() + ROLLBACK_TIMEOUT).await?;
+    require_none(&remaining, "the rollback or commit of")?;
+    match target {
+        // A blocker may have committed instead.
+        Some(target) => require_current_target(context, target, deadline).await,
+        None => Ok(()),
+    }
+}
+
+async fn require_short_statements(
+    context: &mut CommandSession<'_>,
+    deadline: Instant,
+) -> Result<(), CommandError> {
+    let deadline = deadline.min(Instant::now() + STATEMENT_TIMEOUT);
+    let found = blockers::find(&mut context.session, deadline).await?;
+    require_none(&found, "a long statement or table lock in")
+}
+
+fn require_none(found: &[Blocker], cause: &str) -> Result<(), CommandError> {
+    if found.is_empty() {
+        return Ok(());
+    }
+    let message = format!(
+        "writes would wait for {cause} {}",
+        blockers::describe(found)
+    );
+    Err(CommandError::refused(RejectionReason::Blocked, message))
+}
+
+/// The reported lag misses a long statement that the target has only just begun to apply. Without
+/// an answer the freeze proceeds, because a network policy may block requests between agents.
+async fn require_current_target(
+    context: &mut CommandSession<'_>,
+    target: &str,
+    deadline: Instant,
+) -> Result<(), CommandError> {
+    let stored = context.agent.record_store.require()?.last_topology;
+    let mut members = stored.iter().flat_map(|stored| &stored.topology.ackers);
+    let Some(member) = members.find(|member| member.instance == target) else {
+        return Ok(());
+    };
+    let executed = context.observe().await?.executed;
+    let limit = TARGET_TIMEOUT.min(deadline.saturating_duration_since(Instant::now()));
+    match peer_client::wait_until_applied(&context.agent.options, member, executed, limit).await {
+        Ok(Some(true) | None) => Ok(()),
+        Ok(Some(false)) => Err(CommandError::refused(
+            RejectionReason::Blocked,
+            format!(
+                "writes would wait for {target}, which has not applied the latest transactions"
+            ),
+        )),
+        Err(error) => {
+            tracing::warn!(instance = target, %error, "failed to check the switchover target; continuing");
+            Ok(())
+        }
+    }
+}
