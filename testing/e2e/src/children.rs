@@ -60,26 +60,28 @@ impl ClusterFixture {
 
     /// Waits until exactly these Pods, sorted by name, are ready endpoints of the replica Service.
     pub fn wait_for_read_endpoints(&self, expected: &[String]) {
+        let what = format!("the replica Service to select {expected:?}");
+        self.poll_until(&what, || self.read_endpoints() == expected);
+    }
+
+    /// The Pods that are ready endpoints of the replica Service, sorted by name.
+    pub fn read_endpoints(&self) -> Vec<String> {
         let selector = format!(
             "--selector=kubernetes.io/service-name={}-replica",
             self.name.name
         );
-        self.poll_until(
-            &format!("the replica Service to select {expected:?}"),
-            || {
-                let slices = self.kubectl(&["get", "endpointslices", &selector, "--output=json"]);
-                let slices: Value = serde_json::from_str(&slices).unwrap();
-                let slices = slices["items"].as_array().unwrap().iter();
-                let mut pods: Vec<&str> = slices
-                    .filter_map(|slice| slice["endpoints"].as_array())
-                    .flatten()
-                    .filter(|endpoint| endpoint["conditions"]["ready"] == true)
-                    .filter_map(|endpoint| endpoint["targetRef"]["name"].as_str())
-                    .collect();
-                pods.sort_unstable();
-                pods == expected
-            },
-        );
+        let slices = self.kubectl(&["get", "endpointslices", &selector, "--output=json"]);
+        let slices: Value = serde_json::from_str(&slices).unwrap();
+        let slices = slices["items"].as_array().unwrap().iter();
+        let mut pods: Vec<String> = slices
+            .filter_map(|slice| slice["endpoints"].as_array())
+            .flatten()
+            .filter(|endpoint| endpoint["conditions"]["ready"] == true)
+            .filter_map(|endpoint| endpoint["targetRef"]["name"].as_str())
+            .map(str::to_owned)
+            .collect();
+        pods.sort_unstable();
+        pods
     }
 
     /// The messages of the namespace's events with this reason.

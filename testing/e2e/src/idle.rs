@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use testbed::harness::{HarnessError, OperatorWrite, TestHarness, WaitOptions};
+use testbed::harness::{HarnessError, OperatorWrite, StatusSnapshot, TestHarness, WaitOptions};
 use testbed::terminal::Terminal;
 
 use crate::{ClusterFixture, test_bed};
@@ -21,7 +21,9 @@ impl ClusterFixture {
             seconds_max: SETTLED_SECONDS_MAX,
         };
         let found = |harness: &TestHarness| -> Result<Option<()>, HarnessError> {
-            if !operator_writes(harness, fields, since.0)?.is_empty() {
+            if holds_evictions(harness, fields)?
+                || !operator_writes(harness, fields, since.0)?.is_empty()
+            {
                 since = (audit_log_position(), Instant::now());
             }
             Ok((since.1.elapsed() >= IDLE_PERIOD).then_some(()))
@@ -60,6 +62,25 @@ impl ClusterFixture {
 /// The current end of the audit log.
 pub fn audit_log_position() -> u64 {
     test_bed().cluster.audit_log().position().unwrap()
+}
+
+/// After replication lag, the write that ends the hold comes later than [`IDLE_PERIOD`].
+fn holds_evictions(
+    harness: &TestHarness,
+    clusters: &[&ClusterFixture],
+) -> Result<bool, HarnessError> {
+    for cluster in clusters {
+        let status = harness
+            .snapshot(&cluster.name)?
+            .filter(StatusSnapshot::is_ready_and_healthy);
+        if status
+            .and_then(|it| it.resource.status?.disruption)
+            .is_some()
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn operator_writes(

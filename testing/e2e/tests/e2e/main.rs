@@ -26,6 +26,7 @@ mod helm_3;
 mod helm_migration;
 mod helm_namespace;
 mod helm_namespace_deletion;
+mod in_use;
 mod maintenance;
 mod manual;
 mod monitoring;

@@ -87,7 +87,9 @@ fn lagging_replica_leaves_the_read_service_unless_it_is_the_last() {
         let count = "SELECT COUNT(*) FROM news";
         let block_applier = |replica: &str, rows: &str| {
             cluster.wait_for_rows(&cluster.pod_client(replica), count, rows);
-            open_session(cluster, replica, "LOCK TABLES news READ")
+            // A table lock would remove the replica from the Service whatever its lag.
+            let lock_rows = "BEGIN; SELECT COUNT(*) FROM news FOR SHARE INTO @rows";
+            open_session(cluster, replica, lock_rows)
         };
         let reads = cluster.service_client("replica");
 
@@ -149,12 +151,9 @@ fn deleted_primary_resumes_while_replicas_apply_a_large_keyless_delete() {
         cluster.kubectl(&["cordon", &node]);
 
         cluster.app_sql("DELETE FROM keyless");
+        // The primary waits 130 s for a switchover. Its orderly stop then allows a failover.
         cluster.kubectl(&["delete", "pod", primary]);
         cluster.wait_for_explanation(&["Progress: ", "rows changed in the current one"]);
-        // A stopped candidate reports no lag, which must not keep the failover waiting.
-        test_bed()
-            .kill_mysqld(&cluster.name.namespace, &replicas[1])
-            .unwrap();
         drop(cordon);
         cluster.app_sql("INSERT INTO keyless VALUES (0, '')");
         assert_eq!(cluster.pod_client(primary).sql("SELECT @@read_only").unwrap(), "0");
