@@ -45,6 +45,16 @@ impl<'a> BufferPool<'a> {
             .collect())
     }
 
+    /// Loaded pages enter the old sublist of the LRU list. With more of them than this, the later
+    /// batches could evict the first, which are the hottest.
+    pub(super) async fn loadable_pages(&mut self) -> Result<usize, SqlError> {
+        let free: usize = self.status("pages_free").await?;
+        let total: usize = self.status("pages_total").await?;
+        let query = "SELECT @@global.innodb_old_blocks_pct AS Value";
+        let old_percent: usize = self.query_value(query).await?;
+        Ok(free.max(total * old_percent / 100))
+    }
+
     /// Lists the most recently used `percent` of the pages in a file, and returns its path.
     pub(super) async fn dump(&mut self, percent: usize) -> Result<PathBuf, CommandError> {
         let file = self.replaceable_file().await?;

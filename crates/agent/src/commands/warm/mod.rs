@@ -99,7 +99,7 @@ async fn fetch_hot_pages(
         })?;
     let request = warmup::Request {
         cluster_uid: agent.options.cluster_uid.clone(),
-        pages_max: pool.status("pages_total").await?,
+        pages_max: pool.loadable_pages().await?,
     };
     let hot: HotPages = peer_client::post(&agent.options, &primary, warmup::PATH, &request)
         .await

@@ -27,7 +27,7 @@ pub(crate) async fn list_hot_pages(
     let running = require_running(&agent.mysqld_slot)?;
     let mut pool = BufferPool::open(agent, &running).await?;
     let pages_max = request.pages_max.min(PAGES_MAX);
-    let percent = page_list::dump_percent(pages_max, pool.status("pages_data").await?);
+    let percent = page_list::dump_percent(PAGES_MAX, pool.status("pages_data").await?);
     let file = pool.dump(percent).await?;
     let instances = pool.variable("instances").await?;
     let tablespaces = pool.tablespaces().await?;
