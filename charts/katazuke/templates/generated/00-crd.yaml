@@ -435,6 +435,14 @@ spec:
                 - duration
                 - schedule
                 type: object
+              maxDrainWait:
+                default: 10m
+                description: Longest time for which the PodDisruptionBudget refuses all evictions while replicas catch up or data is copied. Afterwards it allows one eviction at a time again. Keep it below the platform's drain timeout. 0 disables the wait. Changes need no restart.
+                maxLength: 32
+                x-kubernetes-int-or-string: true
+                x-kubernetes-validations:
+                - message: must be a duration, such as 10m, or 0 for no wait; the units are y, w, d, h, m and s, largest first
+                  rule: string(self) == '0' || self == string(self) && self != '' && self.matches(r'^(0|(\d*\.?\d+y)?(\d*\.?\d+w)?(\d*\.?\d+d)?(\d*\.?\d+([hms]|[mnuµ]s))*)$')
               maxReplicaLagSeconds:
                 default: 60
                 description: Replication lag above which a replica is removed from the Service <name>-replica. It returns at half this lag. If all replicas lag, those still in the Service stay. 0 means no limit.
@@ -3116,7 +3124,7 @@ spec:
                     maxItems: 16
                     type: array
                   terminationGracePeriodSeconds:
-                    description: 'Time for a switchover and a clean shutdown: 40 to 86400 seconds, 60 by default. mysqld is killed if its shutdown takes longer than this minus 30 seconds.'
+                    description: 'Time for a switchover and a clean shutdown: 40 to 86400 seconds, 300 by default. mysqld is killed if its shutdown takes longer than this minus 30 seconds.'
                     format: int64
                     type: integer
                     x-kubernetes-validations:
@@ -5199,6 +5207,31 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              disruption:
+                description: What node drains and game days wait for. Absent in normal operation.
+                properties:
+                  limitReached:
+                    description: spec.maxDrainWait has elapsed, so the PodDisruptionBudget allows one eviction at a time again. Game days keep waiting.
+                    type: boolean
+                  message:
+                    description: The cause and the affected instances.
+                    maxLength: 1572864
+                    type: string
+                  reason:
+                    description: Kind of cause, such as ReplicaBehind, InstanceUnavailable or CopyInProgress.
+                    maxLength: 1572864
+                    type: string
+                  since:
+                    description: Start of the wait. It does not change with the reason.
+                    format: date-time
+                    maxLength: 1572864
+                    type: string
+                required:
+                - limitReached
+                - message
+                - reason
+                - since
+                type: object
               ha:
                 description: 'HA record: the replication topology on which failover decisions are based. Do not edit it.'
                 properties:
@@ -5593,7 +5626,7 @@ spec:
                     maxLength: 1572864
                     type: string
                   writeGapMilliseconds:
-                    description: Write downtime.
+                    description: Write downtime, until commits could complete on the new primary. Absent until then, and if the operator restarted during the change.
                     format: int64
                     minimum: 0.0
                     type: integer
@@ -5624,7 +5657,7 @@ spec:
                     maxLength: 1572864
                     type: string
                   writeGapMilliseconds:
-                    description: Write downtime.
+                    description: Write downtime, until commits could complete on the new primary. Absent until then, and if the operator restarted during the change.
                     format: int64
                     minimum: 0.0
                     type: integer
