@@ -3,7 +3,8 @@
 # (testing/sim/src/invariants.rs). `find` ignores whitespace. `breaks` lists the
 # invariants that count, so that a cluster that is merely stuck (L1) does not catch
 # a safety mutant. Mutants of MySQL settings or agent behavior edit the model;
-# all others edit crates/core.
+# all others edit crates/core. Stories 100 and 101 select the runs that check the
+# availability invariants L2 and L3 (testing/sim/src/in_use).
 
 - name: cas-off
   rule: R1
@@ -200,7 +201,7 @@
                     since: observed.record.version,
                     ..transition
                 });
-                return switchover::plan(&pretended);
+                return switchover::plan(&Classified::new(&pretended));
             }
             let mut steps = PlanBuilder::default();
     - file: crates/core/src/plan/switchover.rs
@@ -418,7 +419,7 @@
   edits:
     - file: testing/sim/src/model_check/commands.rs
       find: |
-        server.acks_on = false;
+        server.acks_on = acknowledge;
         server.active = false;
         server.receiver = ReceiverState::Connecting;
         server.applier = true;
@@ -739,3 +740,50 @@
     - file: crates/core/src/replication/source_history.rs
       find: "witnesses.iter().all(is_judged);"
       put: "witnesses.iter().all(|it| is_judged(it) || true);"
+
+- name: orderly-stop-unchecked
+  rule: section 13 (fact 5)
+  what: an orderly stop is recorded while commits wait, and accepted although the binlog has more
+  replicas: 3
+  story: 26
+  seeds: 200
+  breaks: [I1, I4, I5]
+  edits:
+    - file: testing/sim/src/shutdown.rs
+      find: if may { self.record_orderly_stop(id);
+      put: if !held { self.record_orderly_stop(id);
+    - file: crates/core/src/replication/clean_shutdown.rs
+      find: "!proof.is_some_and(|gtids| gtids.contains(&data.binlog))"
+      put: proof.is_none()
+
+- name: non-member-attached-with-acks
+  rule: R3, section 4
+  what: during a promotion, an instance that is not a member connects with acknowledgements on
+  seeds: 300
+  breaks: [I1, I5, I7, I10]
+  edits:
+    - file: crates/core/src/plan/join.rs
+      find: "acknowledge: may_connect_with_acks(observed, ordinal),"
+      put: "acknowledge: may_connect_with_acks(observed, ordinal) || observed.record.is_promoting(),"
+
+- name: budget-never-held
+  rule: section 13
+  what: the PodDisruptionBudget allows one eviction whatever the replicas' backlog
+  story: 100
+  seeds: 100
+  breaks: [L2]
+  edits:
+    - file: crates/core/src/replication/disruption.rs
+      find: observed.instances.len() < 2
+      put: observed.instances.len() < 100
+
+- name: starting-primary-never-replaced
+  rule: fo-0, fo-4
+  what: writes wait for a slow start of the primary although a member has applied everything
+  story: 101
+  seeds: 100
+  breaks: [L3]
+  edits:
+    - file: crates/core/src/replication/slow_failover.rs
+      find: observed.waits.overtaken_milliseconds >= delay;
+      put: observed.waits.overtaken_milliseconds >= 1_000 * delay;

@@ -12,7 +12,7 @@ use katazuke_core::record::{DurabilityLevel, Epoch, Ordinal, Version};
 use crate::disk::{VolumeContent, update_stop_flag};
 use crate::event::{DeferredStep, Event, JobState};
 use crate::external::CommandReply;
-use crate::mysqld::{self, AfterFreeze, Job, Mysqld, PendingFreeze, Process};
+use crate::mysqld::{self, AfterFreeze, Job, Mysqld, PendingFreeze, Process, Server};
 use crate::world::{NetworkEndpoint, Simulation};
 
 /// Identifies the command and the operator that a reply is for.
@@ -69,10 +69,16 @@ impl Simulation {
             pending.command,
             AgentCommand::Fence | AgentCommand::FenceSelf
         );
-        let busy = self
-            .process(id)
-            .and_then(Process::server)
-            .is_some_and(|s| s.freezing.is_some() || s.fencing.is_some());
+        let server = self.process(id).and_then(Process::server);
+        let is_freezing = server.is_some_and(Server::is_freezing);
+        // The real operator awaits the reply. Queued repetitions would each block clients again.
+        if is_freezing
+            && self.workload.is_some()
+            && matches!(pending.command, AgentCommand::Freeze { .. })
+        {
+            return;
+        }
+        let busy = is_freezing || server.is_some_and(|server| server.fencing.is_some());
         if busy && !skips_queue {
             if self.now - pending.since < 60_000 {
                 self.schedule(100, Event::Command(pending));
@@ -120,6 +126,13 @@ impl Simulation {
     /// Rejects stale or misaddressed commands and persists the version (R2).
     fn validate_command(&mut self, pending: &PendingCommand) -> Result<(), String> {
         let id = pending.process;
+        let is_recent = matches!(
+            pending.command,
+            AgentCommand::UnblockApplier | AgentCommand::Warm { .. }
+        );
+        if is_recent && self.is_old_agent(id) {
+            return Err("unknown command".to_owned());
+        }
         if !self.owns_volume(id) {
             return Err("the volume is locked by another process".to_owned());
         }
@@ -223,6 +236,7 @@ impl Simulation {
         self.operators[reply_to.operator]
             .refusals
             .remove(&reply_to.ordinal);
+        self.operators[reply_to.operator].end_wait_for(reply_to.command_name);
         let pod = self
             .process(id)
             .map(|process| process.pod.clone())
@@ -263,26 +277,25 @@ impl Simulation {
                 self.kill_mysqld(id);
                 Outcome::Done
             }
-            AgentCommand::Stop => self.begin_freeze(
-                id,
-                AfterFreeze::Shutdown(Some(pending.reply_to.clone())),
-                5_000,
-            ),
+            AgentCommand::Stop => self.begin_shutdown(id, Some(pending.reply_to.clone())),
             AgentCommand::TruncateBinlog { epoch, kept } => {
                 self.begin_truncation(pending, *epoch, kept)
             }
             AgentCommand::Discard { epoch: _, kept } => self.discard(id, kept),
             AgentCommand::Fence => self.fence(pending),
-            AgentCommand::DropArchive { .. }
-            | AgentCommand::UnblockApplier
-            | AgentCommand::Warm { .. } => Outcome::Done,
+            AgentCommand::DropArchive { .. } => Outcome::Done,
+            AgentCommand::UnblockApplier => self.run_sql(pending, |sim| sim.unblock_applier(id)),
+            AgentCommand::Warm { .. } => self.run_sql(pending, |sim| {
+                sim.warm(id);
+                Outcome::Done
+            }),
             AgentCommand::StartReplication {
                 source,
                 source_uuid,
                 within,
-                ..
+                acknowledge,
             } => self.run_sql(pending, |sim| {
-                sim.start_replication(id, *source, *source_uuid, within)
+                sim.start_replication(id, *source, *source_uuid, within, *acknowledge)
             }),
             AgentCommand::Admit { source_uuid } => {
                 self.run_sql(pending, |sim| sim.enable_acks(id, *source_uuid))
@@ -301,13 +314,11 @@ impl Simulation {
                 self.run_sql(pending, |sim| sim.set_replica_online(id, false))
             }
             AgentCommand::Freeze {
-                wait_milliseconds, ..
+                wait_milliseconds,
+                target,
+                ..
             } => self.run_sql(pending, |sim| {
-                sim.begin_freeze(
-                    id,
-                    AfterFreeze::Answer(pending.reply_to.clone()),
-                    *wait_milliseconds,
-                )
+                sim.freeze(id, pending.reply_to.clone(), *target, *wait_milliseconds)
             }),
             AgentCommand::DiscardRelayLogs { kept } => {
                 self.run_sql(pending, |sim| sim.discard_relay_logs(id, kept))
@@ -330,6 +341,9 @@ impl Simulation {
         run: impl FnOnce(&mut Self) -> Outcome,
     ) -> Outcome {
         let id = pending.process;
+        if self.is_stopping(id) {
+            return Outcome::Failed;
+        }
         if self.process(id).and_then(Process::server).is_none() {
             return Outcome::Refused("mysqld is not running".to_owned());
         }
@@ -357,7 +371,7 @@ impl Simulation {
             (Mysqld::Gated, Some(job)) => {
                 Err(Outcome::Refused(format!("{} is in progress", job.name)))
             }
-            (Mysqld::Starting { .. } | Mysqld::Running(_), _) => {
+            (Mysqld::Starting { .. } | Mysqld::Running(_) | Mysqld::Stopping { .. }, _) => {
                 Err(Outcome::Refused("mysqld is running".to_owned()))
             }
         }
@@ -441,7 +455,7 @@ impl Simulation {
 
     pub(crate) fn start_mysqld(&mut self, id: usize) {
         let run = self.next_id();
-        let time = self.random_between(600, 2500);
+        let time = self.random_between(600, 2500) + self.extra_start_time(id);
         if let Some(process) = self.process_mut(id) {
             process.mysqld = Mysqld::Starting { run };
         }
@@ -464,7 +478,7 @@ impl Simulation {
 
     fn fence(&mut self, pending: &PendingCommand) -> Outcome {
         let id = pending.process;
-        if self.is_suspended(id) {
+        if self.is_suspended(id) || self.is_stopping(id) {
             // The fence times out and kills mysqld, which restarts with its receiver stopped.
             self.kill_mysqld(id);
             return Outcome::Done;

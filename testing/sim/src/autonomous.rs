@@ -241,6 +241,7 @@ impl Simulation {
         };
         let mysqld = match (&process.mysqld, volume.data()) {
             (_, None) => LocalMysqld::Unusable("its volume is empty".to_owned()),
+            (Mysqld::Stopping { .. }, Some(_)) => return None,
             (Mysqld::Starting { .. }, Some(_)) => LocalMysqld::Starting,
             // A server is not reported until its rollback is verified (fact 2).
             (Mysqld::Running(_), Some(_)) if volume.rollback.is_some() => LocalMysqld::Starting,
@@ -252,7 +253,7 @@ impl Simulation {
                 binlog: data.logged.clone(),
             }),
             (Mysqld::Running(server), Some(data)) => {
-                if server.frozen_until > self.now || server.freezing.is_some() {
+                if server.frozen_until > self.now || server.is_freezing() {
                     return None;
                 }
                 let state = mysqld::query_state(server, data, Version(0));

@@ -1,7 +1,7 @@
 //! Models background activity: mysqld startup, agent polling, replication threads and semi-sync
 //! acknowledgements.
 
-use katazuke_core::observed::{Mysqld as ObservedMysqld, ReceiverState};
+use katazuke_core::observed::{Mysqld as ObservedMysqld, ReceiverState, Warmup};
 use katazuke_core::record::{DurabilityLevel, Ordinal};
 
 use crate::disk::insert_gtid;
@@ -60,6 +60,7 @@ impl Simulation {
         data.uuid = fresh.unwrap_or(data.uuid);
         data.needs_new_uuid = false;
         let mut server = Server::boot(run, data, now, level);
+        server.activity.warmup = (!self.is_old_agent(id)).then_some(Warmup::Pending);
         if let Some(volume) = self.volume_of(id) {
             server.peers.clone_from(&volume.persisted.peers);
         }
@@ -168,15 +169,17 @@ impl Simulation {
         if self.is_suspended(id) {
             return;
         }
+        self.advance_activity(id);
         self.connect(id);
         self.receive(id);
         let now = self.now;
         let count = self.rng.usize(1..8);
-        let Some((server, data)) = self.server_and_data(id) else {
-            return;
-        };
-        if server.applier && server.stalled_until <= now {
-            server.apply(data, count);
+        let server = self.running_server(id, run);
+        if server.is_some_and(|server| server.applier && server.stalled_until <= now) {
+            let count = self.applicable_count(id, count);
+            if let Some((server, data)) = self.server_and_data(id).filter(|_| count > 0) {
+                server.apply(data, count);
+            }
             self.release(id);
         }
         self.update_lag(id);
@@ -290,6 +293,7 @@ impl Simulation {
             1..4 => 1,
             _ => 50,
         };
+        let count = self.receivable_count(id, &connection, count);
         let Some(log) = self.data_of(connection.process) else {
             return;
         };
@@ -428,6 +432,9 @@ impl Simulation {
             }
         }
         for waiting in released {
+            if waiting.writer == CommitOrigin::Client {
+                self.end_write_gap();
+            }
             let proved = waiting.acks.len() >= k && k > 0;
             match waiting.writer {
                 CommitOrigin::Client | CommitOrigin::Account | CommitOrigin::Nudge => {

@@ -4,6 +4,7 @@
 use katazuke_core::observed::Role;
 use katazuke_core::record::Ordinal;
 
+use crate::disk::TransactionId;
 use crate::event::Event;
 use crate::mysqld::CommitOrigin;
 use crate::world::Simulation;
@@ -56,8 +57,7 @@ impl Simulation {
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
-        let is_read_only = server.read_only || server.source.is_some();
-        if is_read_only || server.offline || server.freezing.is_some() {
+        if !server.accepts_writes() {
             return;
         }
         if full {
@@ -69,6 +69,14 @@ impl Simulation {
             return;
         }
         let tx = server.write(data, CommitOrigin::Client);
+        self.finish_client_write(id, tx);
+    }
+
+    /// Called once a client's transaction is in the binlog.
+    pub(crate) fn finish_client_write(&mut self, id: usize, tx: TransactionId) {
+        if let Some(workload) = &mut self.workload {
+            workload.written_at.insert(tx, self.now);
+        }
         self.check_gtid_unique(tx);
         self.release(id);
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use katazuke_core::Situation;
 
 /// Events that must occur at least once in a default run.
-pub const REQUIRED_COUNTERS: [&str; 58] = [
+pub const REQUIRED_COUNTERS: [&str; 77] = [
     "acknowledged writes",
     "writes to unblock waiting commits",
     "writes blocked by waiting commits",
@@ -64,6 +64,25 @@ pub const REQUIRED_COUNTERS: [&str; 58] = [
     "volume locked by a previous agent",
     "standbys promoted",
     "standby failovers",
+    "slow crash recoveries",
+    "slow shutdowns",
+    "long statements committed",
+    "blocking sessions ended",
+    "appliers blocked by clients",
+    "appliers unblocked",
+    "passes with a receive backlog",
+    "evictions",
+    "evictions refused during a hold",
+    "evictions after the hold limit",
+    "Pods kept away by a cordon",
+    "rollouts",
+    "buffer pools warmed",
+    "freezes refused in advance",
+    "failovers after an orderly stop",
+    "failovers from a starting primary",
+    "outages ended within the bound",
+    "replicas attached with acknowledgements",
+    "acknowledge flags ignored by old agents",
 ];
 
 /// Returns the counter name for a situation.

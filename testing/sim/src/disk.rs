@@ -26,8 +26,16 @@ pub(crate) fn contains_gtid(set: &GtidSet, tx: TransactionId) -> bool {
 
 pub(crate) fn gtid_set(all: impl IntoIterator<Item = TransactionId>) -> GtidSet {
     let mut set = GtidSet::new();
-    for tx in all {
-        insert_gtid(&mut set, tx);
+    let mut all = all.into_iter().peekable();
+    // Every poll converts a whole binlog, so consecutive transactions are inserted together.
+    while let Some((uuid, first)) = all.next() {
+        let mut last = first;
+        while all.next_if_eq(&(uuid, last + 1)).is_some() {
+            last += 1;
+        }
+        if let Some(interval) = Interval::new(first, last) {
+            set.insert_interval(uuid, None, interval);
+        }
     }
     set
 }
@@ -263,6 +271,8 @@ pub(crate) struct AgentRecord {
     pub(crate) epoch: Epoch,
     pub(crate) self_fenced: Option<Version>,
     pub(crate) not_strict: BTreeSet<Epoch>,
+    /// The GTIDs with which mysqld was shut down while no commit was waiting.
+    pub(crate) orderly_stop: Option<GtidSet>,
     pub(crate) peers: BTreeSet<Ordinal>,
     /// The HA record as sent with the command of that version.
     pub(crate) topology: Option<StoredTopology>,

@@ -9,6 +9,7 @@ use crate::agent::PendingCommand;
 use crate::autonomous::PeerEvent;
 use crate::binlog_truncation::TruncationStep;
 use crate::faults::Fault;
+use crate::in_use::Work;
 use crate::operator::ActionContext;
 use crate::world::Simulation;
 
@@ -94,6 +95,8 @@ pub(crate) enum Event {
     /// The external source of a standby commits, and its transactions are applied.
     Source,
     Fault(Fault),
+    /// Another attempt at work that had to wait.
+    Retry(Work),
     NodeReturns(Ordinal),
     KillProcess(usize),
     /// A step of the autonomous resume protocol.
@@ -107,6 +110,10 @@ pub(crate) enum DeferredStep {
     Fenced { run: u64 },
     /// The agent detects the exit of a mysqld that accepted writes in this epoch.
     RecordExit { epoch: Epoch },
+    /// This mysqld completes a slow shutdown.
+    Exited { run: u64 },
+    /// The agent checks the target of a `Freeze` again.
+    LookAhead,
 }
 
 /// The state of a long-running agent job.
@@ -195,6 +202,7 @@ impl Simulation {
             Event::Read => self.run_client_read(),
             Event::Source => self.run_source(),
             Event::Fault(fault) => self.inject_fault(fault),
+            Event::Retry(work) => self.start_work(work),
             Event::NodeReturns(ordinal) => self.power_on_node(ordinal),
             Event::KillProcess(process) => self.kill_process(process),
             Event::Peer(peer_event) => self.handle_peer_event(peer_event),
@@ -203,6 +211,8 @@ impl Simulation {
 
     fn run_deferred_step(&mut self, process: usize, step: DeferredStep) {
         match step {
+            DeferredStep::Exited { run } => self.finish_shutdown(process, run),
+            DeferredStep::LookAhead => self.advance_look_ahead(process),
             DeferredStep::Fenced { run } => self.finish_fence(process, run),
             DeferredStep::RecordExit { epoch } => self.record_clean_exit(process, epoch),
         }

@@ -4,6 +4,7 @@ use katazuke_core::record::Ordinal;
 
 use crate::event::Event;
 use crate::faults::{Direction, Fault};
+use crate::in_use::Profile;
 use crate::run::RunConfig;
 use crate::world::{REPLICAS_MAX, Simulation};
 
@@ -25,7 +26,12 @@ impl Simulation {
     }
 
     fn generate_faults(&mut self, length: u64, case: &RunConfig) -> Vec<(u64, Fault)> {
-        let drawn = self.random_faults(length, case.story);
+        let profile = Profile::of(case);
+        let mut drawn = self.generate_work(profile);
+        if profile.checks_availability() {
+            return drawn;
+        }
+        drawn.extend(self.random_faults(length, case.story));
         self.schedule_approvals(length, case.seed);
         if case.story.is_none() && case.seed % 8 == 6 {
             self.schedule_manual_fences(length, case.seed);

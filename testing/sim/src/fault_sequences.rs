@@ -4,6 +4,7 @@
 use katazuke_core::record::Ordinal;
 
 use crate::faults::{Direction, Fault};
+use crate::in_use::Work;
 use crate::world::Simulation;
 
 /// Seeds choose among this many sequences. Later ones run only on request, so that existing seeds
@@ -147,7 +148,7 @@ impl Simulation {
                     Fault::CutFromOperators(Some(other), Direction::Both, 36_000),
                 ),
             ],
-            17..=25 => self.mutant_sequence(number, primary),
+            17..=26 => self.mutant_sequence(number, primary),
             // A former leader acts late.
             _ => vec![
                 (0, Fault::OperatorPauses(0, time)),
@@ -222,6 +223,14 @@ impl Simulation {
                 (0, cut(other)),
                 (delay, Fault::DamageRelayLogs(one)),
                 (20, Fault::NodeDies(Some(primary), time)),
+            ],
+            // The primary's Pod is deleted while commits wait, and stays away.
+            26 => vec![
+                (0, cut(one)),
+                (0, cut(other)),
+                (0, Fault::Work(Work::Cordon(primary, 60_000))),
+                (0, Fault::OperatorsDie(16_000 + delay)),
+                (delay, Fault::Delete(Some(primary))),
             ],
             // The primary is cut off while k is being raised.
             _ => vec![

@@ -7,6 +7,7 @@ use katazuke_core::record::{DurabilityLevel, Ordinal};
 
 use crate::disk::{AgentRecord, VolumeContent};
 use crate::event::Event;
+use crate::in_use::Work;
 use crate::world::{NetworkEndpoint, REPLICAS_MAX, Simulation};
 
 /// A fault or user action. A `None` target means the primary at injection time.
@@ -55,6 +56,7 @@ pub(crate) enum Fault {
     Fence(Option<Ordinal>),
     /// The user removes all manual fences.
     Unfence,
+    Work(Work),
 }
 
 /// The affected directions of a network link.
@@ -114,6 +116,7 @@ impl Simulation {
             Fault::StallApplier(victim, time) => self.stall_applier(victim, time),
             Fault::DamageRelayLogs(victim) => self.damage_relay_logs(victim),
             Fault::ErrantWrite(victim) => self.write_errant_transaction(victim),
+            Fault::Work(work) => self.start_work(work),
             Fault::FlushReplicas => self.flush_replicas(),
             Fault::PurgeBinlogs => self.purge_binlogs(),
             Fault::FillDisk(victim, time) => {
@@ -221,6 +224,7 @@ impl Simulation {
             | Fault::ErrantWrite(_)
             | Fault::FlushReplicas
             | Fault::PurgeBinlogs
+            | Fault::Work(_)
             | Fault::Sigterm(_) => {}
         }
     }

@@ -20,6 +20,8 @@
 //! - I15: A standby accepts no client write before its promotion is recorded.
 //! - I16: After an unforced promotion, the origin of the source's writes is read-only, and every
 //!   primary has exactly its transactions, with the same contents.
+//!
+//! `crate::in_use` has the availability invariants.
 
 use std::collections::BTreeMap;
 
@@ -262,6 +264,7 @@ impl Simulation {
         }
         self.count_record_change(&now, next);
         self.count_routine_use(&now, next);
+        self.count_failover_start(next);
         let text = katazuke_core::notation::format_plan(
             "shop",
             &katazuke_core::Plan::Do(vec![katazuke_core::Action::WriteRecord(Box::new(

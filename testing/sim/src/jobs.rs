@@ -1,10 +1,7 @@
-//! Models long-running agent jobs and Pod termination, both of which a fault can interrupt.
-
-use katazuke_core::observed::{ClientAccess, Mysqld as ObservedMysqld};
+//! Models long-running agent jobs, which a fault can interrupt.
 
 use crate::disk::{DataDir, VolumeContent};
 use crate::event::{Event, JobState};
-use crate::mysqld::{AfterFreeze, Mysqld};
 use crate::world::{NetworkEndpoint, Simulation};
 
 impl Simulation {
@@ -50,6 +47,7 @@ impl Simulation {
                         .running_server(donor, run)
                         .is_some_and(|server| !server.waiting.is_empty());
                 if steps > 0 || waits {
+                    self.donate(donor, again);
                     let steps = steps.saturating_sub(1);
                     let work = JobState::Clone {
                         donor,
@@ -101,42 +99,6 @@ impl Simulation {
         if let Some(process) = self.process_mut(id) {
             process.job = None;
             process.job_failure = failure;
-        }
-    }
-
-    /// Allows time for a switchover, then stops mysqld without confirming unacknowledged commits
-    /// (section 13).
-    pub(crate) fn advance_termination(&mut self, id: usize, since: u64) {
-        let now = self.now;
-        let Some(process) = self.process_mut(id) else {
-            return;
-        };
-        process.terminating = true;
-        let needed = match &process.reported {
-            ObservedMysqld::Running(server) => {
-                server.replication.is_none()
-                    && !matches!(server.access, ClientAccess::Closed | ClientAccess::Opening)
-            }
-            ObservedMysqld::Stopped { .. } | ObservedMysqld::Starting => false,
-        };
-        if now - since > 40_000 || matches!(process.mysqld, Mysqld::Gated) {
-            self.finish_pod_deletion(id);
-            return;
-        }
-        self.schedule(100, Event::Terminating { process: id, since });
-        let waits = needed && now - since < 10_000;
-        let Some(process) = self.process(id) else {
-            return;
-        };
-        let stopping = process
-            .server()
-            .is_some_and(|server| server.freezing.is_some());
-        if !waits && !stopping {
-            if matches!(process.mysqld, Mysqld::Starting { .. }) {
-                self.kill_mysqld(id);
-            } else {
-                self.begin_freeze(id, AfterFreeze::Shutdown(None), 5_000);
-            }
         }
     }
 }

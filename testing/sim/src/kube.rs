@@ -7,6 +7,7 @@ use katazuke_core::record::{Ordinal, Record, Version};
 use katazuke_core::requests::approval::Approval;
 
 use crate::event::Event;
+use crate::in_use::DisruptionBudget;
 use crate::world::Simulation;
 
 /// A Pod object.
@@ -14,6 +15,9 @@ use crate::world::Simulation;
 pub(crate) struct Pod {
     pub(crate) uid: String,
     pub(crate) generation: u32,
+    /// The revision of the Pod template from which it was created.
+    pub(crate) revision: u32,
+    pub(crate) unschedulable: bool,
     pub(crate) role: Option<Role>,
     pub(crate) deleting: bool,
     /// Set once the container has started and has an address.
@@ -24,6 +28,9 @@ pub(crate) struct Pod {
 #[derive(Debug, Clone)]
 pub(crate) struct ApiServer {
     pub(crate) record: Record,
+    /// The current revision of the Pod template.
+    pub(crate) revision: u32,
+    pub(crate) budget: DisruptionBudget,
     pub(crate) pods: BTreeMap<Ordinal, Pod>,
     pub(crate) claims: BTreeSet<(Ordinal, u32)>,
     pub(crate) request: Option<SwitchoverRequest>,
@@ -41,6 +48,8 @@ impl ApiServer {
     pub(crate) fn new() -> ApiServer {
         ApiServer {
             record: Record::default(),
+            revision: 0,
+            budget: DisruptionBudget::DEFAULT,
             pods: BTreeMap::new(),
             claims: BTreeSet::new(),
             request: None,

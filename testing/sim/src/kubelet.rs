@@ -19,6 +19,8 @@ impl Simulation {
         let pod = Pod {
             uid: uid.clone(),
             generation,
+            revision: self.api.revision,
+            unschedulable: self.is_cordoned(ordinal),
             role: None,
             deleting: false,
             process: None,
@@ -48,7 +50,7 @@ impl Simulation {
         let token = former
             .map(|process| process.incarnation.clone())
             .filter(|_| !new);
-        if !self.is_node_up(ordinal) {
+        if !self.is_node_up(ordinal) || (pod.unschedulable && self.is_cordoned(ordinal)) {
             let uid = uid.to_owned();
             let time = 500;
             self.schedule(time, Event::PodStarts { ordinal, uid });
@@ -61,6 +63,9 @@ impl Simulation {
         let process = self.start_process(ordinal, uid, generation, incarnation);
         if let Some(pod) = self.api.pods.get_mut(&ordinal) {
             pod.process = Some(process);
+            if std::mem::take(&mut pod.unschedulable) {
+                self.counters.increment("Pods kept away by a cordon");
+            }
         }
         self.trace(|| format!("container of shop-{ordinal} started (Pod {uid})"));
     }

@@ -1,11 +1,13 @@
 //! A deterministic simulator that runs core's `judge` and `plan` against a model of MySQL,
-//! Kubernetes and the network. The fault phase checks only safety. In the recovery phase, the
-//! cluster must become Healthy and idle, or report a situation that the faults explain.
+//! Kubernetes and the network. The fault phase checks safety, and in some runs availability. In the
+//! recovery phase, the cluster must become Healthy and idle, or report a situation that the faults
+//! explain.
 //!
 //! It uses no real clock, async code or I/O, and threads only for independent runs. A seed always
 //! produces the same trace.
 
 mod agent;
+mod agent_config;
 mod approvals;
 mod autonomous;
 mod background;
@@ -22,10 +24,12 @@ mod fault_pairs;
 mod fault_schedule;
 mod fault_sequences;
 mod faults;
+mod in_use;
 mod invariants;
 mod jobs;
 mod kube;
 mod kubelet;
+mod look_ahead;
 mod model_check;
 mod mysqld;
 mod node;
@@ -44,6 +48,7 @@ mod stalls;
 mod standby;
 mod state_stream;
 mod storage_faults;
+mod termination;
 mod world;
 
 pub use catalogue::{Scenario, ScenarioReport, UNMODELED_FAULTS, UnmodeledFault, scenarios};

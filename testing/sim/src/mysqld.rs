@@ -11,6 +11,8 @@ use katazuke_core::observed::{
 use katazuke_core::record::{DurabilityLevel, Epoch, Ordinal, Version};
 
 use crate::disk::{DataDir, TransactionId, insert_gtid};
+use crate::in_use::{Activity, ClientLock};
+use crate::look_ahead::LookAhead;
 
 /// The session that waits for a commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -106,6 +108,8 @@ pub(crate) struct Server {
     pub(crate) serving: Option<Epoch>,
     /// Semi-sync was disabled manually, which is not an invariant violation.
     pub(crate) semi_sync_overridden: bool,
+    pub(crate) activity: Activity,
+    pub(crate) look_ahead: Option<LookAhead>,
     pub(crate) freezing: Option<PendingFreeze>,
     /// The `Fence` command that is stopping the receiver.
     pub(crate) fencing: Option<crate::agent::ReplyTarget>,
@@ -147,6 +151,8 @@ impl Server {
             lag_seconds: 0,
             serving: None,
             semi_sync_overridden: false,
+            activity: Activity::default(),
+            look_ahead: None,
             freezing: None,
             fencing: None,
             app_ready: false,
@@ -195,6 +201,16 @@ impl Server {
             (false, false) => ClientAccess::Writes,
             (false, true) => ClientAccess::Opening,
         }
+    }
+
+    /// Whether a client can start a write.
+    pub(crate) fn accepts_writes(&self) -> bool {
+        self.access() == ClientAccess::Writes && self.source.is_none() && self.freezing.is_none()
+    }
+
+    /// Whether the agent is making the server read-only, or checking that it can.
+    pub(crate) fn is_freezing(&self) -> bool {
+        self.freezing.is_some() || self.look_ahead.is_some()
     }
 
     /// Removes and returns the commits that have enough acknowledgements, in order.
@@ -269,8 +285,14 @@ impl Server {
 #[derive(Debug, Clone)]
 pub(crate) enum Mysqld {
     Gated,
-    Starting { run: u64 },
+    Starting {
+        run: u64,
+    },
     Running(Box<Server>),
+    /// The connections and the binlog are closed, and InnoDB is flushing.
+    Stopping {
+        run: u64,
+    },
 }
 
 /// A long-running agent job.
@@ -289,6 +311,10 @@ pub(crate) struct Process {
     pub(crate) incarnation: String,
     pub(crate) alive: bool,
     pub(crate) terminating: bool,
+    /// A terminating primary has time left to wait for a current target.
+    pub(crate) keeps_serving: bool,
+    /// When a terminating agent stops waiting for a switchover.
+    pub(crate) shutdown_at: u64,
     pub(crate) job: Option<Job>,
     pub(crate) job_failure: Option<String>,
     /// The highest version of a command that this agent has executed.
@@ -317,14 +343,14 @@ impl Process {
     pub(crate) fn server(&self) -> Option<&Server> {
         match &self.mysqld {
             Mysqld::Running(server) => Some(server),
-            Mysqld::Gated | Mysqld::Starting { .. } => None,
+            Mysqld::Gated | Mysqld::Starting { .. } | Mysqld::Stopping { .. } => None,
         }
     }
 
     pub(crate) fn server_mut(&mut self) -> Option<&mut Server> {
         match &mut self.mysqld {
             Mysqld::Running(server) => Some(server),
-            Mysqld::Gated | Mysqld::Starting { .. } => None,
+            Mysqld::Gated | Mysqld::Starting { .. } | Mysqld::Stopping { .. } => None,
         }
     }
 
@@ -355,8 +381,8 @@ pub(crate) fn query_variables(server: &Server, data: &DataDir, as_of: Version) -
         filtered: None,
         external_replica_accounts: Vec::new(),
         app_ready: server.app_ready,
-        donating: false,
-        warmup: None,
+        donating: server.activity.donating_until.is_some(),
+        warmup: server.activity.warmup,
         source: server.source.clone(),
         unlocked_accounts: Some(server.peers.clone()),
     }
@@ -364,6 +390,7 @@ pub(crate) fn query_variables(server: &Server, data: &DataDir, as_of: Version) -
 
 /// Second stage: SHOW REPLICA STATUS.
 pub(crate) fn query_replica_status(state: &mut ObservedServer, server: &Server, data: &DataDir) {
+    let lock = server.activity.client_lock.filter(|lock| lock.is_reported);
     state.replication = data.source.map(|source| Replication {
         source: source.uuid,
         receiver: server.receiver,
@@ -374,8 +401,8 @@ pub(crate) fn query_replica_status(state: &mut ObservedServer, server: &Server, 
         semi_sync_active: server.acks_active,
         lag_seconds: Some(server.lag_seconds),
         relay_log_full: false,
-        blocks_readers: false,
-        applier_lock_wait: None,
+        blocks_readers: lock.is_some_and(ClientLock::blocks_readers),
+        applier_lock_wait: lock.map(|_| "Waiting for table metadata lock".to_owned()),
         receiver_error: server
             .receiver_error
             .as_deref()

@@ -13,6 +13,8 @@ pub(crate) struct Node {
     pub(crate) boots: u64,
     /// mysqld fails to start on this node before this time.
     pub(crate) starts_from: u64,
+    /// No Pod is scheduled here before this time.
+    pub(crate) cordoned_until: u64,
 }
 
 impl Node {
@@ -20,6 +22,7 @@ impl Node {
         up: true,
         boots: 1,
         starts_from: 0,
+        cordoned_until: 0,
     };
 }
 

@@ -61,7 +61,11 @@ impl Simulation {
             unknown_annotations: Vec::new(),
             adoption: katazuke_core::observed::AdoptionFacts::default(),
             primary_endpoints: None,
-            is_rolling_out: false,
+            is_rolling_out: self
+                .api
+                .pods
+                .values()
+                .any(|pod| pod.revision != self.api.revision),
             approvals: self.api.approvals.clone(),
             manual_fences: self.api.manual_fences.clone(),
             waits: self.operators[operator].waits.elapsed(self.now),
@@ -82,9 +86,9 @@ impl Simulation {
                 deleting: pod.deleting,
                 terminated: false,
                 role: pod.role,
-                outdated: pod.generation != wanted,
-                problem: None,
-                problem_reason: None,
+                outdated: pod.generation != wanted || pod.revision != self.api.revision,
+                problem: pod.unschedulable.then(|| "the node is cordoned".to_owned()),
+                problem_reason: pod.unschedulable.then(|| "Unschedulable".to_owned()),
             }),
         };
         let pvc = if self.api.claims.contains(&(ordinal, wanted)) {

@@ -8,7 +8,7 @@ use katazuke_core::observed::{Agent, RejectedCommand, Role};
 use katazuke_core::record::{DurabilityLevel, Epoch, Ordinal, Record, Version};
 use katazuke_core::replication::semisync::allowed_replicas;
 use katazuke_core::waits::WaitTimers;
-use katazuke_core::{Action, Plan, Situation, judge, notation, plan};
+use katazuke_core::{Action, AgentCommand, Plan, Situation, judge, notation, plan};
 
 use crate::agent::{PendingCommand, ReplyTarget};
 use crate::event::Event;
@@ -17,6 +17,7 @@ use crate::observe::is_state_unchanged;
 use crate::world::Simulation;
 
 const LEASE_DURATION_MS: u64 = 6_000;
+const FREEZE_TIMEOUT_MS: u64 = 12_000;
 
 /// The HA record values from which an action was planned.
 #[derive(Debug, Clone)]
@@ -49,6 +50,8 @@ pub(crate) struct Operator {
     pub(crate) down_until: u64,
     /// The operator pauses for this long after its next plan.
     pub(crate) pauses_next: Option<u64>,
+    /// Its pass waits for the reply to a `Freeze`, at most until this time.
+    pub(crate) awaits_freeze_until: u64,
     pub(crate) agent_states: BTreeMap<Ordinal, CachedAgentState>,
     pub(crate) connecting_since: BTreeMap<Ordinal, (String, u64)>,
     pub(crate) refusals: BTreeMap<Ordinal, RejectedCommand>,
@@ -77,6 +80,7 @@ impl Operator {
             paused_until: 0,
             down_until: 0,
             pauses_next: None,
+            awaits_freeze_until: 0,
             agent_states: BTreeMap::new(),
             connecting_since: BTreeMap::new(),
             refusals: BTreeMap::new(),
@@ -85,6 +89,12 @@ impl Operator {
             record: Record::default(),
             waits: WaitTimers::default(),
             text: String::new(),
+        }
+    }
+
+    pub(crate) fn end_wait_for(&mut self, command_name: &str) {
+        if command_name == "Freeze" {
+            self.awaits_freeze_until = 0;
         }
     }
 
@@ -189,6 +199,7 @@ impl Simulation {
         if self.is_operator_running(operator) && self.operators[operator].run_id == run_id {
             let refusal = RejectedCommand::parse(command_name, version, why);
             self.operators[operator].refusals.insert(ordinal, refusal);
+            self.operators[operator].end_wait_for(command_name);
         }
     }
 
@@ -212,6 +223,7 @@ impl Simulation {
         if !self.is_operator_running(operator)
             || !self.is_api_available()
             || !self.acquire_lease(operator)
+            || self.operators[operator].awaits_freeze_until > self.now
         {
             return;
         }
@@ -231,6 +243,7 @@ impl Simulation {
         };
         self.count_state(&observed, &judgement);
         self.record_pass(operator, &observed, &judgement, &planned);
+        self.reconcile_budget(&observed);
         self.update_hash(observed.record.version.0);
         let Plan::Do(actions) = planned else { return };
         if let Some(time) = self.operators[operator].pauses_next.take() {
@@ -238,6 +251,9 @@ impl Simulation {
         }
         let run_id = self.operators[operator].run_id;
         for action in actions {
+            if self.is_awaited(&action) {
+                self.operators[operator].awaits_freeze_until = self.now + FREEZE_TIMEOUT_MS;
+            }
             let delay = self.random_between(0, 8);
             let basis = ActionContext {
                 version: observed.record.version,
@@ -268,6 +284,18 @@ impl Simulation {
                 },
             );
         }
+    }
+
+    /// The real operator awaits its commands, so only a fault lets a `Freeze` outlive its pass.
+    fn is_awaited(&self, action: &Action) -> bool {
+        self.availability.only_planned_work
+            && matches!(
+                action,
+                Action::SendCommand {
+                    command: AgentCommand::Freeze { .. },
+                    ..
+                }
+            )
     }
 
     fn count_state(
@@ -375,11 +403,12 @@ impl Simulation {
             );
             return;
         }
+        let is_awaited = self.is_awaited(&action);
         let delay = match self.rng.u32(0..100) {
-            0 => self.random_between(1_000, 15_000),
+            0 if !is_awaited => self.random_between(1_000, 15_000),
             _ => self.network_delay(),
         };
-        if self.rng.u32(0..50) == 0 {
+        if self.rng.u32(0..50) == 0 && !is_awaited {
             let again = delay + self.random_between(1, 4_000);
             let action = action.clone();
             self.schedule(

@@ -98,13 +98,14 @@ impl Simulation {
 
     pub(crate) fn update_lag(&mut self, id: usize) {
         let now = self.now;
+        let written_at = self.oldest_unapplied_time(id);
         if self.reports_lag
             && let Some((server, data)) = self.server_and_data(id)
         {
             if data.relay.is_empty() {
                 server.caught_up_at = now;
             }
-            server.lag_seconds = (now - server.caught_up_at) / 1000;
+            server.lag_seconds = (now - written_at.unwrap_or(server.caught_up_at)) / 1000;
         }
     }
 

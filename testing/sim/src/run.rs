@@ -6,13 +6,16 @@ use katazuke_core::Situation;
 use katazuke_core::observed::{ReadPolicy, ReplicaShortagePolicy};
 use katazuke_core::record::DurabilityLevel;
 
+use crate::agent_config::AgentConfig;
 use crate::catalogue::Scenario;
 use crate::coverage::EventCounters;
+use crate::in_use::Profile;
 use crate::world::{ClusterConfig, Simulation};
 
 const BOOTSTRAP_TIMEOUT_MS: u64 = 60_000;
-const FAULT_PHASE_MS: u64 = 60_000;
 const RECOVERY_TIMEOUT_MS: u64 = 300_000;
+/// Allows for a rollout of five instances that stop, start and catch up slowly.
+const IN_USE_RECOVERY_TIMEOUT_MS: u64 = 1_200_000;
 const MAX_APPROVALS: u32 = 6;
 /// The interval between convergence checks after the last write.
 const APPLY_ROUND_MS: u64 = 5_000;
@@ -114,8 +117,13 @@ fn cluster_config(case: &RunConfig) -> ClusterConfig {
             ..drawn
         };
     }
+    let fewest = if Profile::of(case).checks_availability() {
+        3
+    } else {
+        1
+    };
     ClusterConfig {
-        replicas: case.replicas.unwrap_or(drawn.replicas),
+        replicas: case.replicas.unwrap_or(drawn.replicas).max(fewest),
         acknowledge: case.acknowledge.unwrap_or(drawn.acknowledge),
         ..drawn
     }
@@ -153,10 +161,14 @@ fn random_cluster_config(seed: u64) -> ClusterConfig {
 fn simulate(case: &RunConfig) -> RunOutcome {
     let seed = case.seed;
     let mut world = Simulation::new(seed, cluster_config(case), case.traced);
+    let profile = Profile::of(case);
+    if case.scenario.is_none() {
+        world.agents = AgentConfig::random(seed, profile);
+    }
     if case.scenario.is_none() && case.story.is_none() {
         world.add_source(seed);
     }
-    let early = world.rng.u32(0..8) == 0 && case.scenario.is_none();
+    let early = world.rng.u32(0..8) == 0 && case.scenario.is_none() && profile == Profile::Faults;
     if early {
         let until = world.random_between(500, 12_000);
         run_until_stable(&mut world, until, 1_000);
@@ -168,8 +180,8 @@ fn simulate(case: &RunConfig) -> RunOutcome {
         // Count only the effects of the fault.
         world.counters = EventCounters::default();
     }
-    world.plan_faults(FAULT_PHASE_MS, case);
-    run_faults_and_recovery(&mut world, seed, FAULT_PHASE_MS)
+    world.plan_faults(profile.fault_phase_ms(), case);
+    run_faults_and_recovery(&mut world, seed, profile.fault_phase_ms())
 }
 
 /// Runs until the cluster first becomes Healthy.
@@ -185,7 +197,12 @@ pub(crate) fn run_faults_and_recovery(
 ) -> RunOutcome {
     run_until_stable(world, world.now + faults, u64::MAX);
     world.clear_faults();
-    let mut settled = run_until_stable(world, world.now + RECOVERY_TIMEOUT_MS, STABLE_PERIOD_MS);
+    let timeout = if world.workload.is_some() {
+        IN_USE_RECOVERY_TIMEOUT_MS
+    } else {
+        RECOVERY_TIMEOUT_MS
+    };
+    let mut settled = run_until_stable(world, world.now + timeout, STABLE_PERIOD_MS);
     for _ in 0..MAX_APPROVALS {
         if settled
             || world.violation.is_some()
@@ -198,7 +215,7 @@ pub(crate) fn run_faults_and_recovery(
         if !world.approve_first_offer() {
             break;
         }
-        settled = run_until_stable(world, world.now + RECOVERY_TIMEOUT_MS, STABLE_PERIOD_MS);
+        settled = run_until_stable(world, world.now + timeout, STABLE_PERIOD_MS);
     }
     if !settled {
         let end = unrecovered_verdict(world);

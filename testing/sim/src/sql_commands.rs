@@ -12,6 +12,7 @@ use crate::world::Simulation;
 
 impl Simulation {
     pub(crate) fn start_applier(&mut self, id: usize) -> Outcome {
+        self.limit_client_lock(id);
         if let Some((server, data)) = self.server_and_data(id) {
             server.applier = data.source.is_some();
         }
@@ -70,7 +71,10 @@ impl Simulation {
         source: Ordinal,
         uuid: Uuid,
         within: &GtidSet,
+        acknowledge: bool,
     ) -> Outcome {
+        let is_ignored = acknowledge && self.is_old_agent(id);
+        let acknowledge = acknowledge && !is_ignored;
         let now = self.now;
         let Some((server, data)) = self.server_and_data(id) else {
             return Outcome::Failed;
@@ -88,7 +92,11 @@ impl Simulation {
         let same = data
             .source
             .is_some_and(|s| s.ordinal == source && s.uuid == Some(uuid));
-        if same && server.receiver == ReceiverState::Yes && server.applier && !server.acks_on {
+        if same
+            && server.receiver == ReceiverState::Yes
+            && server.applier
+            && server.acks_on == acknowledge
+        {
             return Outcome::Done;
         }
         // Becoming a replica disables source semi-sync, which would confirm the waiting commits.
@@ -96,7 +104,7 @@ impl Simulation {
             return Outcome::Refused("commits are waiting for acknowledgements".to_owned());
         }
         server.stop_receiver();
-        server.acks_on = false;
+        server.acks_on = acknowledge;
         server.applier = data.source.is_some();
         let known = data
             .source
@@ -111,6 +119,13 @@ impl Simulation {
         server.change_source(data, source);
         server.applier = true;
         server.start_receiver(now);
+        if acknowledge {
+            self.counters
+                .increment("replicas attached with acknowledgements");
+        } else if is_ignored {
+            self.counters
+                .increment("acknowledge flags ignored by old agents");
+        }
         self.connect(id);
         Outcome::Done
     }
@@ -209,10 +224,11 @@ impl Simulation {
             );
         }
         let first = server.read_only;
-        if k == 0
-            && let Some(volume) = self.volume_of_mut(id)
-        {
-            volume.persisted.not_strict.insert(epoch);
+        if let Some(volume) = self.volume_of_mut(id) {
+            volume.persisted.orderly_stop = None;
+            if k == 0 {
+                volume.persisted.not_strict.insert(epoch);
+            }
         }
         let topology = self
             .volume_of(id)

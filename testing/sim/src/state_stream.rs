@@ -20,9 +20,9 @@ impl Simulation {
         };
         let server = process.server();
         let follows = self.data_of(id).is_some_and(|data| data.source.is_some());
-        let unanswered = match server {
-            Some(_) => self.now - process.answered,
-            None => 0,
+        let unanswered = match process.mysqld {
+            Mysqld::Running(_) | Mysqld::Stopping { .. } => self.now - process.answered,
+            Mysqld::Gated | Mysqld::Starting { .. } => 0,
         };
         Some(Agent {
             incarnation: self.incarnation(id),
@@ -33,13 +33,17 @@ impl Simulation {
             volume: process.volume.clone(),
             mysqld: match (&process.mysqld, &process.reported) {
                 (Mysqld::Starting { .. }, _)
-                | (Mysqld::Running(_), ObservedMysqld::Stopped { .. }) => ObservedMysqld::Starting,
-                (Mysqld::Gated | Mysqld::Running(_), reported) => reported.clone(),
+                | (Mysqld::Running(_) | Mysqld::Stopping { .. }, ObservedMysqld::Stopped { .. }) => {
+                    ObservedMysqld::Starting
+                }
+                (Mysqld::Gated | Mysqld::Running(_) | Mysqld::Stopping { .. }, reported) => {
+                    reported.clone()
+                }
             },
             no_op_gtids: self.proven_no_op_gtids(id),
             terminating: process.terminating,
-            keeps_serving: false,
-            orderly_stop: None,
+            keeps_serving: process.keeps_serving,
+            orderly_stop: persisted.orderly_stop,
             // The real agent truncates within the command, without a job.
             job: (process.job.as_ref())
                 .filter(|job| job.name != "Trim")

@@ -7,10 +7,12 @@ use katazuke_core::notation;
 use katazuke_core::observed::{ReadPolicy, ReplicaShortagePolicy, Volume as ObservedVolume};
 use katazuke_core::record::{DurabilityLevel, Ordinal, Version};
 
+use crate::agent_config::AgentConfig;
 use crate::autonomous::PeerEvent;
 use crate::coverage::EventCounters;
 use crate::disk::{DataDir, Volume};
 use crate::event::Event;
+use crate::in_use::{Availability, Workload};
 use crate::kube::ApiServer;
 use crate::mysqld::{Mysqld, Process, Server};
 use crate::node::Node;
@@ -44,6 +46,10 @@ pub(crate) struct Simulation {
     numbers: u64,
     uuids: u64,
     pub(crate) config: ClusterConfig,
+    pub(crate) agents: AgentConfig,
+    /// Set if the database is in use. Otherwise nothing takes long.
+    pub(crate) workload: Option<Workload>,
+    pub(crate) availability: Availability,
     pub(crate) volumes: BTreeMap<(Ordinal, u32), Volume>,
     pub(crate) processes: Vec<Process>,
     pub(crate) nodes: Vec<Node>,
@@ -97,6 +103,9 @@ impl Simulation {
             numbers: 0,
             uuids: 0,
             config,
+            agents: AgentConfig::DEFAULT,
+            workload: None,
+            availability: Availability::default(),
             volumes: BTreeMap::new(),
             processes: Vec::new(),
             nodes,
@@ -175,6 +184,7 @@ impl Simulation {
         }
         self.dispatch(event);
         self.check_after_event();
+        self.check_availability();
         true
     }
 
@@ -305,6 +315,8 @@ impl Simulation {
             incarnation,
             alive: true,
             terminating: false,
+            keeps_serving: false,
+            shutdown_at: 0,
             job: None,
             job_failure: None,
             applied_version: Version(0),
@@ -374,7 +386,7 @@ impl Simulation {
                 self.counters.increment("crash recoveries interrupted");
                 GtidSet::new()
             }
-            Some(Mysqld::Gated) | None => return,
+            Some(Mysqld::Gated | Mysqld::Stopping { .. }) | None => return,
         };
         if let Some(data) = self.volume_of_mut(id).and_then(Volume::data_mut) {
             data.prepared = prepared;

@@ -101,8 +101,12 @@ impl ModelState {
             AgentCommand::StartReplication {
                 source_uuid,
                 within,
+                acknowledge,
                 ..
-            } => Ok(self.start_replication(at, *source_uuid, within) && self.try_connect(at)),
+            } => Ok(
+                self.start_replication(at, *source_uuid, within, *acknowledge)
+                    && self.try_connect(at),
+            ),
             AgentCommand::Admit { source_uuid } => {
                 Ok(self.enable_acks(at, *source_uuid) && self.try_connect(at))
             }
@@ -209,7 +213,13 @@ impl ModelState {
         }
     }
 
-    fn start_replication(&mut self, at: usize, source_uuid: gtid::Uuid, within: &GtidSet) -> bool {
+    fn start_replication(
+        &mut self,
+        at: usize,
+        source_uuid: gtid::Uuid,
+        within: &GtidSet,
+        acknowledge: bool,
+    ) -> bool {
         let allowed = self.bits(within);
         let Some(source) = node_of(source_uuid).filter(|source| *source != at) else {
             return false;
@@ -220,10 +230,14 @@ impl ModelState {
                 return false;
             }
             let same = server.source == Some((source, source));
-            if same && server.receiver == ReceiverState::Yes && server.applier && !server.acks_on {
+            if same
+                && server.receiver == ReceiverState::Yes
+                && server.applier
+                && server.acks_on == acknowledge
+            {
                 return true;
             }
-            server.acks_on = false;
+            server.acks_on = acknowledge;
             server.active = false;
             server.receiver = ReceiverState::Connecting;
             server.applier = true;

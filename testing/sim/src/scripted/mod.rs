@@ -78,6 +78,8 @@ impl ModelServers {
         let pod = Pod {
             uid: String::new(),
             generation: 0,
+            revision: 0,
+            unschedulable: false,
             role: None,
             deleting: false,
             process: Some(id),
