@@ -6,7 +6,7 @@ use katazuke_core::replication::disruption::BudgetAdvice::{Hold, Keep, Release};
 use katazuke_core::replication::disruption::DisruptionBlocker::{
     ApplyBacklog, CopyDonor, CopyRecipient, ReceiveBacklog, Unavailable,
 };
-use katazuke_core::replication::disruption::advise_budget;
+use katazuke_core::replication::disruption::{advise_budget, check_disruption};
 use katazuke_core::waits::WaitTimers;
 use katazuke_core::{Classified, Observed, Ordinal};
 
@@ -48,6 +48,8 @@ fn holds_only_while_an_eviction_would_do_harm() {
         // Attaching after a switchover, and not reached yet by a new leader.
         ("running=c executed=a:1-10", Keep),
         ("silent=1s", Keep),
+        // A rollout is about to delete this Pod.
+        (&member("executed=a:1-10 outdated"), Keep),
         // The normal budget already protects the other instances.
         ("silent=30s", Release),
         ("nopod", Release),
@@ -82,4 +84,45 @@ fn finds_a_backlog_without_reported_lag_and_releases_after_a_calm_period() {
         );
         timers.update(&observed, second * 1000);
     }
+}
+
+#[test]
+fn restart_waits_for_the_last_seconds_of_a_receive_backlog() {
+    let late = Err(ReceiveBacklog(vec![LAST]));
+    // The replica is seen to have everything, or stays close for the calm period.
+    for end in [(7, "a:1-10", Ok(())), (21, "a:1-9", Ok(()))] {
+        let mut timers = WaitTimers::default();
+        for (second, executed, expected) in
+            [(5, "a:1-7", late.clone()), (6, "a:1-9", late.clone()), end]
+        {
+            let mut observed = cluster(&member(&format!("executed={executed} lag=0")));
+            observed.waits = timers.elapsed(second * 1000);
+            observed.waits.earlier_gtids = cluster(&member("executed=a:1-8"))
+                .server(LAST)
+                .unwrap()
+                .received();
+            assert_eq!(
+                check_disruption(&Classified::new(&observed), Ordinal(1)),
+                expected,
+                "at {second} s"
+            );
+            timers.update(&observed, second * 1000);
+        }
+    }
+}
+
+#[test]
+fn one_lagging_replica_of_four_does_not_prolong_a_hold() {
+    let snapshot = "record: v=7 e=2 primary=0/a k=2 ackers=1/b,2/c,3/d,4/e watermark=a:1-5\n\
+         shop-0: running=a executed=a:1-10 writes k=2 end=2:500 role=primary\n\
+         shop-1: running=b executed=a:1-10 reads from=a acks role=replica\n\
+         shop-2: running=c executed=a:1-10 reads from=a acks role=replica\n\
+         shop-3: running=d executed=a:1-10 reads from=a acks role=replica\n\
+         shop-4: running=e executed=a:1-6 retrieved=a:1-10 lag=9 reads from=a acks role=replica";
+    let mut observed = scenario::parse_snapshot(snapshot).unwrap();
+    observed.spec.replicas = 5;
+    let mut timers = WaitTimers::default();
+    timers.update(&observed, 0);
+    observed.waits = timers.elapsed(1000);
+    assert_eq!(advise_budget(&Classified::new(&observed)), Release);
 }

@@ -69,7 +69,8 @@ pub(crate) fn parse_waits(tokens: &Tokens) -> Result<WaitDurations> {
         freeze_failed_milliseconds: tokens.instance_durations("unfrozen")?,
         stale_endpoint_milliseconds: tokens.instance_durations("left")?,
         overtaken_milliseconds: tokens.milliseconds("overtaken")?.unwrap_or(0),
-        caught_up_milliseconds: tokens.milliseconds("caught-up")?,
+        caught_up_milliseconds: tokens.instance_durations("caught-up")?,
+        received_late_milliseconds: tokens.instance_durations("received-late")?,
         earlier_gtids: tokens.gtids("earlier")?,
     })
 }

@@ -251,6 +251,7 @@ fn waits_line(waits: &WaitDurations) -> LineBuilder {
         stale_endpoint_milliseconds,
         overtaken_milliseconds,
         caught_up_milliseconds,
+        received_late_milliseconds,
         earlier_gtids,
     } = waits;
     let mut line = LineBuilder::default();
@@ -265,7 +266,8 @@ fn waits_line(waits: &WaitDurations) -> LineBuilder {
     line.instance_durations("unfrozen", freeze_failed_milliseconds);
     line.instance_durations("left", stale_endpoint_milliseconds);
     line.milliseconds("overtaken", Some(*overtaken_milliseconds), Some(0));
-    line.milliseconds("caught-up", *caught_up_milliseconds, None);
+    line.instance_durations("caught-up", caught_up_milliseconds);
+    line.instance_durations("received-late", received_late_milliseconds);
     line.gtids("earlier", earlier_gtids);
     line
 }

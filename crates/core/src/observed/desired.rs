@@ -32,8 +32,10 @@ pub struct WaitDurations {
     pub stale_endpoint_milliseconds: BTreeMap<Ordinal, u64>,
     /// A member is ready to take over from a primary that is still starting.
     pub overtaken_milliseconds: u64,
-    /// The time since the last replica that was behind caught up, if that was recently.
-    pub caught_up_milliseconds: Option<u64>,
+    /// The time since each replica was last behind, if that was recently.
+    pub caught_up_milliseconds: BTreeMap<Ordinal, u64>,
+    /// The same for a receive backlog, until the replica is seen to have everything.
+    pub received_late_milliseconds: BTreeMap<Ordinal, u64>,
     /// What the primary had committed long enough ago for a current replica to have it.
     pub earlier_gtids: GtidSet,
 }

@@ -17,7 +17,8 @@ use crate::replication::switchover::freeze::{
     is_primary_terminating,
 };
 use crate::replication::switchover::{
-    PendingSwitchover, check_retry_interval, is_user_request, pending_switchover, select_target,
+    PendingSwitchover, check_retry_interval, is_urgent, is_user_request, pending_switchover,
+    select_target,
 };
 use crate::requests::switchover_request;
 
@@ -139,14 +140,12 @@ pub(super) fn plan(observed: &Classified<'_>) -> PlanBuilder {
 /// A terminating primary rejects the freeze while a session that it has ended rolls back. It keeps
 /// serving meanwhile, so the switchover stays open for as long as its target is valid.
 fn may_retry_freeze(observed: &Classified<'_>, transition: &Transition) -> bool {
-    let primary = transition.from.and_then(|from| observed.agent(from));
     let same_target = PendingSwitchover {
         id: transition.id.clone(),
         to: transition.to,
         warms_target: false,
     };
-    primary.is_some_and(|agent| agent.keeps_serving)
-        && select_target(observed, &same_target).is_ok()
+    is_primary_terminating(observed) && select_target(observed, &same_target).is_ok()
 }
 
 /// Starts a normal failover if the primary fails before the members are fenced.
@@ -161,7 +160,7 @@ fn fail_over_if_lost(observed: &Observed) -> Option<Record> {
 fn freeze_command(observed: &Observed, transition: &Transition) -> AgentCommand {
     AgentCommand::Freeze {
         id: transition.id.clone(),
-        target: transition.to,
+        target: transition.to.filter(|_| !is_urgent(observed)),
         wait_milliseconds: if is_primary_terminating(observed) {
             URGENT_FREEZE_MILLISECONDS
         } else {

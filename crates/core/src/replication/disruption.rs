@@ -9,7 +9,7 @@ use crate::record::Ordinal;
 use crate::replication::classified::Classified;
 use crate::replication::membership::{REMOVAL_TIMEOUT_MILLISECONDS, is_acker_or_rejoining};
 use crate::replication::replica_state::ReplicaState;
-use crate::replication::rollout::{is_healthy_replica, other_replicas};
+use crate::replication::rollout::{is_healthy_replica, next_restart, other_replicas};
 use crate::replication::switchover::is_primary_pod_deleted;
 use crate::requests::manual_fence;
 
@@ -65,6 +65,23 @@ fn is_receiving_copy(observed: &Observed, ordinal: Ordinal) -> bool {
 
 /// Whether a commit that depended on this replica would wait for it to receive older ones.
 pub(crate) fn has_receive_backlog(observed: &Observed, ordinal: Ordinal) -> bool {
+    // The last seconds of a backlog are newer than the sample, so its end needs proof or time.
+    let was_late = observed
+        .waits
+        .received_late_milliseconds
+        .contains_key(&ordinal);
+    is_receiving_late(observed, ordinal)
+        || (was_late && !has_received_everything(observed, ordinal))
+}
+
+/// Under load, this is also false for a current replica whose report is older than the primary's.
+pub(crate) fn has_received_everything(observed: &Observed, ordinal: Ordinal) -> bool {
+    let servers = observed.server(ordinal).zip(observed.primary_server());
+    servers.is_some_and(|(replica, primary)| replica.received().contains(&primary.executed))
+}
+
+/// Whether the receiver waits for relay log space, or is at least [`BEHIND_SECONDS`] behind.
+pub(crate) fn is_receiving_late(observed: &Observed, ordinal: Ordinal) -> bool {
     observed.server(ordinal).is_some_and(|server| {
         server
             .replication
@@ -137,13 +154,27 @@ pub fn advise_budget(observed: &Classified<'_>) -> BudgetAdvice {
     let blockers: Vec<DisruptionBlocker> = primary_first
         .filter_map(|it| check_disruption(observed, it).err())
         .collect();
-    let caught_up = observed.waits.caught_up_milliseconds;
-    let is_calm = caught_up.is_none_or(|elapsed| elapsed >= CALM_MILLISECONDS);
+    let is_calm = instances().all(|it| has_steady_stand_in(observed, it))
+        && !is_replica_restart_due(observed);
     match blockers.iter().find(|it| !is_momentary(observed, it)) {
         Some(blocker) => BudgetAdvice::Hold(blocker.clone()),
         None if blockers.is_empty() && is_calm => BudgetAdvice::Release,
         None => BudgetAdvice::Keep,
     }
+}
+
+/// Whether another replica, if there is any, has kept up for [`CALM_MILLISECONDS`].
+fn has_steady_stand_in(observed: &Observed, ordinal: Ordinal) -> bool {
+    let mut others = other_replicas(observed, ordinal).peekable();
+    others.peek().is_none()
+        || others.any(|it| !observed.waits.caught_up_milliseconds.contains_key(&it))
+}
+
+/// A rollout and a drain can wait for the same blocker. Releasing both at once would stop two
+/// instances, because a rollout's deletion does not consult the budget.
+fn is_replica_restart_due(observed: &Classified<'_>) -> bool {
+    let primary = observed.record.primary_ordinal();
+    matches!(next_restart(observed), Some((next, Ok(()))) if Some(next) != primary)
 }
 
 fn is_away(observed: &Observed, ordinal: Ordinal) -> bool {

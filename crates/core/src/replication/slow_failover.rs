@@ -25,6 +25,10 @@ pub(crate) const RECONNECT_TIMEOUT_MILLISECONDS: u64 = 40_000;
 /// transactions, so a primary that is replaced during its start may need a clone.
 pub(crate) const OVERTAKE_MILLISECONDS: u64 = 2_000;
 
+/// The same after an orderly stop. That start needs no recovery, and when all instances start
+/// together, the primary should not lose its role for being a little slower.
+pub(crate) const ORDERLY_OVERTAKE_MILLISECONDS: u64 = 30_000;
+
 /// The members that could be elected, in the order of the election. Empty while a member is
 /// starting: it may hold transactions that the restart check (re-1) cannot see yet.
 pub(crate) fn candidates(observed: &Observed) -> Vec<(Ordinal, &Agent)> {
@@ -109,7 +113,12 @@ pub(crate) fn is_primary_overtaken(observed: &Observed) -> bool {
 
 /// Treats a starting primary as failed once a member has been ready for a moment.
 pub(crate) fn slow_start_failure(observed: &Observed) -> Option<PrimaryFailure> {
-    let is_due = observed.waits.overtaken_milliseconds >= OVERTAKE_MILLISECONDS;
+    let primary = observed.agent(observed.record.primary_ordinal()?)?;
+    let delay = match primary.orderly_stop {
+        Some(_) => ORDERLY_OVERTAKE_MILLISECONDS,
+        None => OVERTAKE_MILLISECONDS,
+    };
+    let is_due = observed.waits.overtaken_milliseconds >= delay;
     (is_due && is_primary_overtaken(observed)).then_some(PrimaryFailure::SlowStart)
 }
 

@@ -15,7 +15,9 @@ use crate::replication::replica_state::{
     COMPARISON_DELAY_MILLISECONDS, RESTART_AFTER_MILLISECONDS,
 };
 use crate::replication::routing::{FALLBACK_DELAY_MILLISECONDS, MISROUTED_AFTER_MILLISECONDS};
-use crate::replication::slow_failover::{OVERTAKE_MILLISECONDS, RECONNECT_TIMEOUT_MILLISECONDS};
+use crate::replication::slow_failover::{
+    ORDERLY_OVERTAKE_MILLISECONDS, OVERTAKE_MILLISECONDS, RECONNECT_TIMEOUT_MILLISECONDS,
+};
 
 /// Shorter silences of a mysqld or its source are normal. The caller must run a pass when a
 /// silence reaches this length.
@@ -25,7 +27,7 @@ pub const UNRESPONSIVE_THRESHOLD_MILLISECONDS: u64 = 1_000;
 const SAMPLE_INTERVAL_MILLISECONDS: u64 = 250;
 
 /// Every fixed timeout that a decision compares a timer with.
-const TIMEOUTS: [u64; 19] = [
+const TIMEOUTS: [u64; 20] = [
     APPLIER_RETRY_END_MILLISECONDS,
     APPLIER_RETRY_MILLISECONDS,
     CALM_MILLISECONDS,
@@ -37,6 +39,7 @@ const TIMEOUTS: [u64; 19] = [
     FALLBACK_DELAY_MILLISECONDS,
     LAG_REPORT_DELAY_MILLISECONDS,
     MISROUTED_AFTER_MILLISECONDS,
+    ORDERLY_OVERTAKE_MILLISECONDS,
     OVERTAKE_MILLISECONDS,
     READS_AFTER_MILLISECONDS,
     RECONNECT_TIMEOUT_MILLISECONDS,
@@ -93,7 +96,8 @@ fn wait_timers(observed: &Observed, conditions: &TimedConditions) -> Vec<u64> {
     }
     timers.extend(waits.freeze_failed_milliseconds.values());
     timers.extend(waits.stale_endpoint_milliseconds.values());
-    timers.extend(waits.caught_up_milliseconds);
+    timers.extend(waits.caught_up_milliseconds.values());
+    timers.extend(waits.received_late_milliseconds.values());
     timers
 }
 

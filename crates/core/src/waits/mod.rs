@@ -185,7 +185,8 @@ impl WaitTimers {
             freeze_failed_milliseconds: all(&self.freeze_failed),
             stale_endpoint_milliseconds: all(&self.stale_endpoints),
             overtaken_milliseconds: self.overtaken.map_or(0, until_now),
-            caught_up_milliseconds: self.progress.caught_up_milliseconds(now_milliseconds),
+            caught_up_milliseconds: self.progress.behind.elapsed(now_milliseconds),
+            received_late_milliseconds: self.progress.late.elapsed(now_milliseconds),
             earlier_gtids: self.progress.earlier_gtids(now_milliseconds),
         }
     }

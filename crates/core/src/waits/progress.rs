@@ -1,10 +1,15 @@
 //! Remembers enough of the past to tell whether the replicas keep up. MySQL's own lag misses a
 //! backlog that a replica has not received yet.
 
+use std::collections::BTreeMap;
+
 use gtid::GtidSet;
 
 use crate::observed::Observed;
-use crate::replication::disruption::{BEHIND_SECONDS, CALM_MILLISECONDS, is_behind};
+use crate::record::Ordinal;
+use crate::replication::disruption::{
+    BEHIND_SECONDS, CALM_MILLISECONDS, has_received_everything, is_behind, is_receiving_late,
+};
 use crate::replication::semisync::replica_ordinals;
 
 #[derive(Debug, Clone, Default)]
@@ -13,8 +18,8 @@ pub(super) struct ProgressHistory {
     older: GtidSet,
     /// The latest sample and its time.
     newer: Option<(u64, GtidSet)>,
-    is_any_behind: bool,
-    caught_up_at: Option<u64>,
+    pub(super) behind: RecentReplicas,
+    pub(super) late: RecentReplicas,
 }
 
 impl ProgressHistory {
@@ -25,26 +30,45 @@ impl ProgressHistory {
             let replaced = self.newer.replace((now, primary.executed.clone()));
             self.older = replaced.map(|(_, gtids)| gtids).unwrap_or_default();
         }
-        if self.is_any_behind {
-            self.caught_up_at = Some(now);
-        }
-        self.is_any_behind = replica_ordinals(observed).any(|it| is_behind(observed, it));
+        let behind = replica_ordinals(observed).filter(|it| is_behind(observed, *it));
+        self.behind.update(behind, now);
+        let late = replica_ordinals(observed).filter(|it| is_receiving_late(observed, *it));
+        self.late.update(late, now);
+        self.late
+            .ended_at
+            .retain(|ordinal, _| !has_received_everything(observed, *ordinal));
     }
 
     pub(super) fn earlier_gtids(&self, now: u64) -> GtidSet {
         self.matured_sample(now).unwrap_or(&self.older).clone()
     }
 
-    pub(super) fn caught_up_milliseconds(&self, now: u64) -> Option<u64> {
-        if self.is_any_behind {
-            return Some(0);
-        }
-        let elapsed = now.saturating_sub(self.caught_up_at?);
-        (elapsed < CALM_MILLISECONDS).then_some(elapsed)
-    }
-
     fn matured_sample(&self, now: u64) -> Option<&GtidSet> {
         let (at, gtids) = self.newer.as_ref()?;
         (now.saturating_sub(*at) >= BEHIND_SECONDS * 1000).then_some(gtids)
+    }
+}
+
+/// The replicas for which a condition held within the last `CALM_MILLISECONDS`.
+#[derive(Debug, Clone, Default)]
+pub(super) struct RecentReplicas {
+    /// The first pass without the condition; `None` while it holds.
+    ended_at: BTreeMap<Ordinal, Option<u64>>,
+}
+
+impl RecentReplicas {
+    fn update(&mut self, current: impl Iterator<Item = Ordinal>, now: u64) {
+        for ended_at in self.ended_at.values_mut() {
+            ended_at.get_or_insert(now);
+        }
+        self.ended_at.extend(current.map(|ordinal| (ordinal, None)));
+    }
+
+    pub(super) fn elapsed(&self, now: u64) -> BTreeMap<Ordinal, u64> {
+        self.ended_at
+            .iter()
+            .map(|(ordinal, at)| (*ordinal, now.saturating_sub(at.unwrap_or(now))))
+            .filter(|(_, elapsed)| *elapsed < CALM_MILLISECONDS)
+            .collect()
     }
 }

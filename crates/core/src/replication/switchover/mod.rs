@@ -4,7 +4,7 @@ pub(crate) mod freeze;
 mod target;
 
 use freeze::is_primary_terminating;
-pub(crate) use target::select_target;
+pub(crate) use target::{is_urgent, select_target};
 
 use crate::observed::{Observed, Seen};
 use crate::reason::{SwitchoverBlocker, SwitchoverReason, SwitchoverTrigger};

@@ -127,7 +127,7 @@ fn lag_max(observed: &Observed) -> u64 {
 }
 
 /// Whether the primary is about to stop serving, whatever the replicas do.
-fn is_urgent(observed: &Observed) -> bool {
+pub(crate) fn is_urgent(observed: &Observed) -> bool {
     let primary = observed.record.primary_ordinal();
     let Some(instance) = primary.and_then(|it| observed.instances.get(&it)) else {
         return false;
