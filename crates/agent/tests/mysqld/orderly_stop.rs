@@ -236,7 +236,7 @@ async fn terminating_primary_spares_commits_and_waits_for_its_target() {
     let report = block_applier(&cluster).await;
     let (_, update) = start_long_update(&cluster).await;
     // Together, these outlast the 10 s of the last call.
-    for _ in 0..5 {
+    for _ in 0..3 {
         let message = freeze(&cluster).await.unwrap_err();
         assert!(message.contains("shop-1"), "{message}");
     }

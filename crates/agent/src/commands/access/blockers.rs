@@ -10,12 +10,15 @@ use crate::operations::CommandSession;
 use crate::sql::accounts::kill_connection;
 use crate::sql::session::{Session, SqlError, column_text, first_text};
 use crate::state::notices::Notices;
+use crate::state::running::RunningMysqld;
 use crate::util::lock;
 
-/// How long a statement may continue on a server that must stop, before its session is ended.
-pub(crate) const STATEMENT_GRACE_PERIOD: Duration = Duration::from_millis(500);
-/// The same while all other writes wait for it.
-const FREEZE_GRACE_PERIOD: Duration = Duration::from_millis(200);
+/// How long a statement may continue on a server that must stop now, before its session is ended.
+pub(crate) const STATEMENT_GRACE_PERIOD: Duration = Duration::from_secs(1);
+/// The same for the repetition of a statement that was ended.
+const REPETITION_GRACE_PERIOD: Duration = Duration::from_millis(150);
+/// Allows a lock wait of 2 s: the grace period and a short rollback.
+const FORCED_READ_ONLY_TIMEOUT: Duration = Duration::from_secs(4);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const NAMED_SESSIONS_MAX: usize = 3;
 
@@ -24,6 +27,7 @@ const NAMED_SESSIONS_MAX: usize = 3;
 /// Appliers are stopped separately.
 const HOLDERS_QUERY: &str = "SELECT processlist_id AS id, processlist_user AS user, \
      processlist_time AS seconds, MIN(owner_event_id) AS event, \
+     MAX(CRC32(processlist_info)) AS text_crc, \
      MAX(object_type = 'COMMIT' OR processlist_state LIKE '%handler commit' \
      OR processlist_state LIKE '%semi-sync ACK%') AS is_committing \
      FROM performance_schema.metadata_locks \
@@ -34,10 +38,11 @@ const HOLDERS_QUERY: &str = "SELECT processlist_id AS id, processlist_user AS us
      GROUP BY processlist_id, processlist_user, processlist_time ORDER BY processlist_time DESC";
 
 /// A statement that holds a lock which `super_read_only` needs.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Blocker {
     session_id: String,
     event_id: Option<String>,
+    checksum: Option<String>,
     user: String,
     seconds: String,
     pub(crate) is_committing: bool,
@@ -78,6 +83,7 @@ async fn current_holders(session: &mut Session) -> Result<Vec<Blocker>, SqlError
         Some(Blocker {
             session_id: column_text(row, "id")?,
             event_id: column_text(row, "event"),
+            checksum: column_text(row, "text_crc"),
             user: column_text(row, "user").unwrap_or_else(|| "the server".to_owned()),
             seconds: column_text(row, "seconds").unwrap_or_else(|| "0".to_owned()),
             is_committing: column_text(row, "is_committing").as_deref() == Some("1"),
@@ -90,24 +96,44 @@ async fn current_holders(session: &mut Session) -> Result<Vec<Blocker>, SqlError
 /// reveal a long one that has just begun. Later statements are ignored, because on a busy server
 /// some statement always holds the lock.
 pub(crate) async fn find(
-    session: &mut Session,
+    context: &mut CommandSession<'_>,
     deadline: Instant,
 ) -> Result<Vec<Blocker>, SqlError> {
-    let mut remaining = current_holders(session).await?;
-    while !remaining.is_empty() && Instant::now() < deadline {
-        sleep(POLL_INTERVAL).await;
-        remaining = still_running(session, &remaining).await?;
-    }
-    Ok(remaining)
+    let holders = current_holders(&mut context.session).await?;
+    watch(context.running, &mut context.session, holders, deadline).await
 }
 
-async fn still_running(
+/// Returns those of `remaining` that still run at `deadline`. Meanwhile ends the repetitions of
+/// ended statements: a job that reconnects at once would otherwise always have work to roll back.
+async fn watch(
+    running: &RunningMysqld,
     session: &mut Session,
-    earlier: &[Blocker],
+    mut remaining: Vec<Blocker>,
+    deadline: Instant,
 ) -> Result<Vec<Blocker>, SqlError> {
-    let mut holders = current_holders(session).await?;
-    holders.retain(|holder| holder.is_among(earlier));
-    Ok(holders)
+    let ended = lock(&running.state).ended_statements.clone();
+    let mut last_sample: Vec<Blocker> = Vec::new();
+    let mut next_sample = Instant::now();
+    while !remaining.is_empty() && Instant::now() < deadline {
+        sleep(POLL_INTERVAL).await;
+        let mut holders = current_holders(session).await?;
+        if Instant::now() >= next_sample {
+            for holder in &holders {
+                let is_repetition = holder
+                    .checksum
+                    .as_ref()
+                    .is_some_and(|it| ended.contains(it));
+                if is_repetition && !holder.is_committing && holder.is_among(&last_sample) {
+                    kill_connection(session, &holder.session_id).await?;
+                }
+            }
+            last_sample.clone_from(&holders);
+            next_sample = Instant::now() + REPETITION_GRACE_PERIOD;
+        }
+        holders.retain(|holder| holder.is_among(&remaining));
+        remaining = holders;
+    }
+    Ok(remaining)
 }
 
 /// Ends the sessions of `blockers`, and returns those that are still rolling back or committing at
@@ -118,58 +144,52 @@ pub(crate) async fn end(
     deadline: Instant,
 ) -> Result<Vec<Blocker>, SqlError> {
     let (notices, session) = (&context.agent.notices, &mut *context.session);
-    let mut remaining = still_running(session, blockers).await?;
-    kill_unless_committing(notices, session, &remaining).await?;
-    let mut holders = Vec::new();
-    let mut next_sweep = Instant::now();
-    while !remaining.is_empty() && Instant::now() < deadline {
-        sleep(POLL_INTERVAL).await;
-        if Instant::now() >= next_sweep {
-            // A job that repeats its statement must not build up another long rollback meanwhile.
-            let long = still_running(session, &holders).await?;
-            kill_unless_committing(notices, session, &long).await?;
-            holders = current_holders(session).await?;
-            holders.retain(|holder| !holder.is_among(blockers));
-            next_sweep = Instant::now() + STATEMENT_GRACE_PERIOD;
-        }
-        remaining = still_running(session, &remaining).await?;
-    }
-    Ok(remaining)
+    let mut remaining = current_holders(session).await?;
+    remaining.retain(|holder| holder.is_among(blockers));
+    kill_unless_committing(notices, context.running, session, &remaining).await?;
+    watch(context.running, session, remaining, deadline).await
 }
 
-/// Returns a future that ends blocking sessions until it is dropped, to run beside
-/// `SET GLOBAL super_read_only`. A job that reconnects at once then queues behind that statement.
-pub(crate) async fn end_continuously(
-    context: &mut CommandSession<'_>,
-) -> Result<impl Future<Output = Infallible> + use<>, CommandError> {
-    let rows = context
-        .session
-        .query("SELECT CONNECTION_ID() AS id")
-        .await?;
-    let command_id = first_text(&rows, "id");
-    let notices = context.agent.notices.clone();
-    let mut session = Session::lazy(context.running.login.clone());
-    Ok(async move {
-        loop {
-            // Most freezes finish before this connection is needed.
-            sleep(POLL_INTERVAL).await;
-            let sweep = async {
-                let mut blockers = find(&mut session, Instant::now() + FREEZE_GRACE_PERIOD).await?;
-                blockers.retain(|it| Some(&it.session_id) != command_id.as_ref());
-                kill_unless_committing(&notices, &mut session, &blockers).await
-            };
-            if let Err(error) = sweep.await {
-                tracing::warn!(%error, "failed to end the sessions that block super_read_only");
-                sleep(STATEMENT_GRACE_PERIOD).await;
-            }
+/// Sets `super_read_only` on a server that must stop, and ends the sessions that delay it. A job
+/// that reconnects then queues behind that statement.
+pub(crate) async fn force_read_only(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
+    let rows = context.session.query("SELECT CONNECTION_ID() AS id").await;
+    let command_id = first_text(&rows.map_err(CommandError::failed)?, "id");
+    let (agent, running) = (context.agent, context.running);
+    tokio::select! {
+        result = super::set_super_read_only(context, FORCED_READ_ONLY_TIMEOUT) => result,
+        never = end_continuously(&agent.notices, running, command_id) => match never {},
+    }
+}
+
+async fn end_continuously(
+    notices: &Notices,
+    running: &RunningMysqld,
+    command_id: Option<String>,
+) -> Infallible {
+    let mut session = Session::lazy(running.login.clone());
+    loop {
+        // Most freezes finish before this connection is needed.
+        sleep(POLL_INTERVAL).await;
+        let sweep = async {
+            let mut holders = current_holders(&mut session).await?;
+            holders.retain(|it| Some(&it.session_id) != command_id.as_ref());
+            let deadline = Instant::now() + STATEMENT_GRACE_PERIOD;
+            let blockers = watch(running, &mut session, holders, deadline).await?;
+            kill_unless_committing(notices, running, &mut session, &blockers).await
+        };
+        if let Err(error) = sweep.await {
+            tracing::warn!(%error, "failed to end the sessions that block super_read_only");
+            sleep(STATEMENT_GRACE_PERIOD).await;
         }
-    })
+    }
 }
 
 /// Killing a commit would not shorten it, and would hide its result from the client. If one begins
 /// just before the `KILL`, it still waits for its acknowledgements (fact 6).
 async fn kill_unless_committing(
     notices: &Notices,
+    running: &RunningMysqld,
     session: &mut Session,
     blockers: &[Blocker],
 ) -> Result<(), SqlError> {
@@ -177,6 +197,8 @@ async fn kill_unless_committing(
     if ended.is_empty() {
         return Ok(());
     }
+    let checksums: Vec<String> = ended.iter().filter_map(|it| it.checksum.clone()).collect();
+    lock(&running.state).ended_statements.extend(checksums);
     for blocker in &ended {
         kill_connection(session, &blocker.session_id).await?;
     }

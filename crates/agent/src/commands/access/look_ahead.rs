@@ -14,9 +14,11 @@ use crate::operations::CommandSession;
 /// The operator's timeout for `Freeze` includes this.
 const TOTAL_TIMEOUT: Duration = Duration::from_secs(4);
 /// A statement that continues for longer prevents a switchover that can wait.
-const STATEMENT_TIMEOUT: Duration = Duration::from_millis(1500);
-/// How long one `Freeze` waits for ended sessions to roll back.
-const ROLLBACK_TIMEOUT: Duration = Duration::from_millis(750);
+const STATEMENT_TIMEOUT: Duration = Duration::from_millis(2500);
+/// From the start of a `Freeze` until it stops waiting for ended sessions to roll back.
+const ROLLBACK_TIMEOUT: Duration = Duration::from_millis(3250);
+/// After a faster answer from the target, the statements are not checked again.
+const PROMPT_ANSWER: Duration = Duration::from_millis(250);
 /// Includes the request to the target's agent.
 const TARGET_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -27,8 +29,12 @@ pub(super) async fn check(
 ) -> Result<(), CommandError> {
     let deadline = Instant::now() + TOTAL_TIMEOUT;
     require_short_statements(context, deadline).await?;
+    let asked_at = Instant::now();
     // In this order, because the target must also apply a long statement that has just finished.
     require_current_target(context, target, deadline).await?;
+    if asked_at.elapsed() < PROMPT_ANSWER {
+        return Ok(());
+    }
     // A batch job may have begun its next statement meanwhile.
     require_short_statements(context, deadline).await
 }
@@ -41,14 +47,15 @@ pub(super) async fn end_blockers(
 ) -> Result<(), CommandError> {
     let started = Instant::now();
     let deadline = started + TOTAL_TIMEOUT;
-    let found = blockers::find(&mut context.session, started + STATEMENT_GRACE_PERIOD).await?;
+    let grace_period = target.map_or(STATEMENT_GRACE_PERIOD, |_| STATEMENT_TIMEOUT);
+    let found = blockers::find(context, started + grace_period).await?;
     if let Some(target) = target {
         require_current_target(context, target, deadline).await?;
     }
     if found.is_empty() {
         return Ok(());
     }
-    let remaining = blockers::end(context, &found, Instant::now() + ROLLBACK_TIMEOUT).await?;
+    let remaining = blockers::end(context, &found, started + ROLLBACK_TIMEOUT).await?;
     require_none(&remaining, "the rollback or commit of")?;
     match target {
         // A blocker may have committed instead.
@@ -62,7 +69,7 @@ async fn require_short_statements(
     deadline: Instant,
 ) -> Result<(), CommandError> {
     let deadline = deadline.min(Instant::now() + STATEMENT_TIMEOUT);
-    let found = blockers::find(&mut context.session, deadline).await?;
+    let found = blockers::find(context, deadline).await?;
     require_none(&found, "a long statement or table lock in")
 }
 

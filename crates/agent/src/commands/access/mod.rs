@@ -170,14 +170,7 @@ pub(crate) async fn freeze(
     let elapsed = u64::try_from(started.elapsed().as_millis()).unwrap_or_default();
     let published = &context.agent.published;
     published.publish(|state| state.freeze_look_ahead_milliseconds = elapsed);
-    if !state.terminating {
-        return disable_writes(context, bound).await;
-    }
-    let ending = blockers::end_continuously(context).await?;
-    tokio::select! {
-        outcome = disable_writes(context, bound) => outcome,
-        never = ending => match never {},
-    }
+    disable_writes(context, bound).await
 }
 
 /// Disables writes and client access. If `super_read_only` times out, the server keeps serving.
@@ -200,7 +193,9 @@ async fn disable_writes(
     } else {
         None
     };
-    if !server.read_only {
+    if !server.read_only && agent.published.read(|state| state.terminating) {
+        blockers::force_read_only(context).await?;
+    } else if !server.read_only {
         // Under load some commits are always waiting briefly. The timeout distinguishes them from
         // stalled ones (fact 23).
         set_super_read_only(context, bound).await?;
@@ -225,7 +220,7 @@ async fn disable_writes(
 
 /// Sets `super_read_only` with a server-side timeout. MySQL waits separately for `read_only` and
 /// `super_read_only`, so each gets half of the time (fact 28).
-pub(crate) async fn set_super_read_only(
+async fn set_super_read_only(
     context: &mut CommandSession<'_>,
     bound: Duration,
 ) -> Result<(), CommandError> {

@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, time::Duration};
 use tokio::time::{Instant, sleep};
 
 use crate::commands::access::blockers::STATEMENT_GRACE_PERIOD;
-use crate::sql::accounts::kill_connection;
+use crate::sql::applier::interrupt;
 use crate::sql::session::{Session, SqlError, column_texts};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -16,9 +16,6 @@ const TRANSACTIONS_QUERY: &str = "SELECT applying_transaction AS gtid \
      UNION SELECT processing_transaction \
      FROM performance_schema.replication_applier_status_by_coordinator \
      WHERE service_state = 'ON' AND processing_transaction <> ''";
-/// Coordinators come first, so that they assign no further work.
-const THREADS_QUERY: &str = "SELECT processlist_id AS id FROM performance_schema.threads \
-     WHERE name IN ('thread/sql/replica_sql', 'thread/sql/replica_worker') ORDER BY name";
 
 /// Kills the applier's threads unless their current transactions finish soon. Those are rolled back
 /// and stay in the relay log, so they are applied after the next start (fact 12).
@@ -34,9 +31,7 @@ pub(super) async fn interrupt_if_busy(session: &mut Session) -> Result<(), SqlEr
             gtid,
             "interrupting the replication applier for the shutdown"
         );
-        for id in column_texts::<Vec<_>>(&session.query(THREADS_QUERY).await?, "id") {
-            kill_connection(session, &id).await?;
-        }
+        interrupt(session).await?;
     }
     Ok(())
 }

@@ -5,15 +5,14 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 
 use super::applier;
-use crate::commands::access::{self, blockers};
+use crate::commands::access::blockers::{self, Blocker};
 use crate::error::CommandError;
 use crate::jobs::semisync::stall::CommitStallDetector;
 use crate::operations::{CommandSession, last_server_state};
+use crate::sql::session::SqlError;
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 
-/// Limit for one `SET GLOBAL super_read_only`.
-const READ_ONLY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long one attempt waits for rollbacks. Commands can run between attempts.
 const ROLLBACK_TIMEOUT: Duration = Duration::from_millis(750);
 /// Limit for obstacles other than rollbacks, such as a commit on a full volume.
@@ -58,11 +57,8 @@ pub(super) async fn make_read_only<'a>(
 }
 
 async fn attempt(context: &mut CommandSession<'_>) -> Result<Attempt, CommandError> {
-    // A primary has an applier if it replicates from an external source.
-    applier::interrupt_if_busy(&mut context.session).await?;
-    let deadline = Instant::now() + blockers::STATEMENT_GRACE_PERIOD;
-    let found = blockers::find(&mut context.session, deadline).await?;
-    let remaining = blockers::end(context, &found, Instant::now() + ROLLBACK_TIMEOUT).await?;
+    // A failure here leaves no `SET` pending, so the attempt can be repeated.
+    let remaining = end_blockers(context).await.map_err(CommandError::failed)?;
     if remaining.iter().any(|blocker| blocker.is_committing) {
         let sessions = blockers::describe(&remaining);
         return Err(CommandError::failed(format!(
@@ -72,10 +68,13 @@ async fn attempt(context: &mut CommandSession<'_>) -> Result<Attempt, CommandErr
     if !remaining.is_empty() {
         return Ok(Attempt::RollingBack);
     }
-    let ending = blockers::end_continuously(context).await?;
-    tokio::select! {
-        result = access::set_super_read_only(context, READ_ONLY_TIMEOUT) => result?,
-        never = ending => match never {},
-    }
+    blockers::force_read_only(context).await?;
     Ok(Attempt::ReadOnly)
+}
+
+async fn end_blockers(context: &mut CommandSession<'_>) -> Result<Vec<Blocker>, SqlError> {
+    // A primary has an applier if it replicates from an external source.
+    applier::interrupt_if_busy(&mut context.session).await?;
+    let found = blockers::find(context, Instant::now() + blockers::STATEMENT_GRACE_PERIOD).await?;
+    blockers::end(context, &found, Instant::now() + ROLLBACK_TIMEOUT).await
 }
