@@ -8,7 +8,7 @@ use wire::CommandOutcome;
 use crate::error::CommandError;
 use crate::operations::CommandSession;
 use crate::sql::accounts::kill_connection;
-use crate::sql::applier::find_lock_wait;
+use crate::sql::applier::{FLUSH_WAIT, find_flush_blockers, find_lock_wait};
 use crate::sql::observe::QueryTimeout;
 use crate::util::{list_names, lock};
 
@@ -22,14 +22,13 @@ pub(crate) async fn unblock_applier(
     }
     // A late or repeated command must not end the holders of a new wait, which may be short.
     let runtime = &context.running.state;
-    if lock(runtime)
-        .applier
-        .lasting_lock_wait(Instant::now())
-        .is_none()
-    {
+    let Some((waited, _)) = lock(runtime).applier.lasting_lock_wait(Instant::now()) else {
         return Ok(CommandOutcome::Done);
-    }
-    if let Some(wait) = find_lock_wait(&mut context.session, QueryTimeout::Standard).await? {
+    };
+    if let Some(mut wait) = find_lock_wait(&mut context.session, QueryTimeout::Standard).await? {
+        if wait.state == FLUSH_WAIT {
+            wait.holders = find_flush_blockers(&mut context.session, waited).await?;
+        }
         let mut ended = Vec::new();
         for (id, user) in &wait.holders {
             kill_connection(&mut context.session, id).await?;

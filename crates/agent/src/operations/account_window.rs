@@ -2,15 +2,20 @@
 //! `super_read_only` rejects them for all users, so it is off meanwhile, and `read_only` and
 //! `offline_mode` keep clients out.
 //!
-//! Turning it on again waits for the applier's current statements. If that times out, the window is
-//! overdue: the server stays offline, and cannot be promoted, until a later attempt succeeds.
+//! Privileged accounts can write meanwhile, so the window must be short. Turning the variable on
+//! waits for running statements, and those are interrupted after a second. If it still fails, the
+//! window is overdue: the server stays offline, and cannot be promoted, until a retry succeeds.
 
 use super::CommandSession;
+use super::replication::stop_applier;
 use crate::error::CommandError;
-use crate::sql::session::SqlError;
+use crate::sql::accounts::{from_client_sessions, kill_connection};
+use crate::sql::applier;
+use crate::sql::session::{SqlError, column_texts};
 use crate::state::running::{AccountWindow, RunningMysqld};
 use crate::util::lock;
 
+const ER_LOCK_WAIT_TIMEOUT: u16 = 1205;
 /// A clone or a former primary has enabled events.
 const RUNNABLE_EVENTS_QUERY: &str = "SELECT 1 FROM information_schema.events \
      WHERE status='ENABLED' AND @@global.event_scheduler='ON' LIMIT 1";
@@ -25,6 +30,7 @@ pub(super) async fn open(context: &mut CommandSession<'_>) -> Result<(), SqlErro
     lock(&context.running.state).account_window = Some(AccountWindow {
         was_offline,
         suspends_scheduler,
+        restarts_applier: false,
         is_overdue: false,
     });
     if suspends_scheduler {
@@ -38,11 +44,11 @@ pub(super) async fn open(context: &mut CommandSession<'_>) -> Result<(), SqlErro
 }
 
 /// Does nothing if no window is open. After an error, a background job repeats it.
-pub(crate) async fn close(context: &mut CommandSession<'_>) -> Result<(), SqlError> {
-    let Some(window) = lock(&context.running.state).account_window else {
+pub(crate) async fn close(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
+    let Some(mut window) = lock(&context.running.state).account_window else {
         return Ok(());
     };
-    let result = restore_variables(context, window).await;
+    let result = restore_variables(context, &mut window).await;
     lock(&context.running.state).account_window = result.is_err().then_some(AccountWindow {
         is_overdue: true,
         ..window
@@ -55,16 +61,25 @@ pub(crate) async fn close(context: &mut CommandSession<'_>) -> Result<(), SqlErr
 
 async fn restore_variables(
     context: &mut CommandSession<'_>,
-    window: AccountWindow,
-) -> Result<(), SqlError> {
+    window: &mut AccountWindow,
+) -> Result<(), CommandError> {
     // A late attempt must not stop the writes of a primary.
     if !(window.is_overdue && lock(&context.running.state).is_open_primary()) {
-        // The wait holds up the other applier workers, and a fence.
-        context.execute("SET SESSION lock_wait_timeout=1").await?;
-        let result = context.execute("SET GLOBAL super_read_only=ON").await;
-        context.execute("SET SESSION lock_wait_timeout=5").await?;
-        result?;
+        match set_super_read_only(context).await {
+            Err(error) if error.code() == Some(ER_LOCK_WAIT_TIMEOUT) => {
+                interrupt_writers(context, window).await?;
+                set_super_read_only(context).await?;
+            }
+            result => result?,
+        }
     }
+    if window.restarts_applier && context.observe().await?.replication.is_some() {
+        stop_applier(context).await?;
+        context
+            .execute("START REPLICA SQL_THREAD FOR CHANNEL ''")
+            .await?;
+    }
+    window.restarts_applier = false;
     if window.suspends_scheduler {
         context.execute("SET GLOBAL event_scheduler=ON").await?;
     }
@@ -73,7 +88,48 @@ async fn restore_variables(
         context.execute("SET GLOBAL offline_mode=OFF").await?;
     }
     // Supersedes any poll that read the variables during the window.
-    context.observe().await.map(drop)
+    context.observe().await?;
+    Ok(())
+}
+
+/// Waits only briefly, because the wait holds up the other applier workers, and a fence.
+async fn set_super_read_only(context: &mut CommandSession<'_>) -> Result<(), SqlError> {
+    context.execute("SET SESSION lock_wait_timeout=1").await?;
+    let result = context.execute("SET GLOBAL super_read_only=ON").await;
+    context.execute("SET SESSION lock_wait_timeout=5").await?;
+    result
+}
+
+/// Loses little work, because the applier was not busy when the window opened. A client's write
+/// would be errant.
+async fn interrupt_writers(
+    context: &mut CommandSession<'_>,
+    window: &mut AccountWindow,
+) -> Result<(), SqlError> {
+    if lock(&context.running.state).is_open_primary() {
+        return Ok(());
+    }
+    if context
+        .observe()
+        .await?
+        .replication
+        .is_some_and(|it| it.applier)
+    {
+        tracing::info!("interrupting the replication applier to restore super_read_only");
+        window.restarts_applier = true;
+        lock(&context.running.state).account_window = Some(*window);
+        applier::interrupt(&mut context.session).await?;
+    }
+    let query = format!(
+        "SELECT processlist_id AS id {} AND thread_id IN (SELECT owner_thread_id \
+         FROM performance_schema.metadata_locks \
+         WHERE object_type='GLOBAL' AND lock_type='INTENTION_EXCLUSIVE')",
+        from_client_sessions()
+    );
+    for id in column_texts::<Vec<_>>(&context.session.query(&query).await?, "id") {
+        kill_connection(&mut context.session, &id).await?;
+    }
+    Ok(())
 }
 
 /// A precondition of client access.

@@ -163,7 +163,8 @@ async fn write_accounts(
         runtime.last_applied_peers.clone_from(&peers);
         runtime.peers = Some(peers);
     }
-    Ok(account_window::close(context).await.and(updated)?)
+    account_window::close(context).await?;
+    Ok(updated?)
 }
 
 async fn execute_change(

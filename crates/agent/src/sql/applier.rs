@@ -8,7 +8,7 @@ use std::{
 
 use mysql_async::Row;
 
-use super::accounts::from_client_sessions;
+use super::accounts::{from_client_sessions, kill_connection};
 use super::observe::{QueryTimeout, query_rows};
 use super::quote;
 use super::session::{Session, SqlError, column_text, column_texts, first_text};
@@ -19,7 +19,7 @@ const APPLYING_QUERY: &str = "SELECT applying_transaction AS gtid \
 const THREADS_QUERY: &str = "SELECT thread_id AS thread, processlist_state AS state \
      FROM performance_schema.threads \
      WHERE name IN ('thread/sql/replica_worker', 'thread/sql/replica_sql')";
-const FLUSH_WAIT: &str = "Waiting for table flush";
+pub(crate) const FLUSH_WAIT: &str = "Waiting for table flush";
 /// MySQL has no thread state for this.
 const ROW_LOCK_WAIT: &str = "Waiting for row lock";
 
@@ -44,6 +44,17 @@ pub(crate) async fn is_busy(session: &mut Session, patience: Duration) -> Result
     Ok(false)
 }
 
+/// Kills the applier's threads. Their transactions are rolled back, and stay in the relay log.
+pub(crate) async fn interrupt(session: &mut Session) -> Result<(), SqlError> {
+    // Coordinators come first, so that they assign no further work.
+    const QUERY: &str = "SELECT processlist_id AS id FROM performance_schema.threads \
+         WHERE name IN ('thread/sql/replica_sql', 'thread/sql/replica_worker') ORDER BY name";
+    for id in column_texts::<Vec<_>>(&session.query(QUERY).await?, "id") {
+        kill_connection(session, &id).await?;
+    }
+    Ok(())
+}
+
 /// The rows that the applier's open transactions have changed, if any are known.
 pub(crate) async fn changed_rows(session: &mut Session) -> Option<String> {
     const QUERY: &str = "SELECT SUM(trx_rows_modified) AS changed \
@@ -58,8 +69,7 @@ pub(crate) struct LockWait {
     pub(crate) state: String,
     /// Client sessions wait for the same object.
     pub(crate) blocks_readers: bool,
-    /// The connection IDs and users of the clients that hold a conflicting lock. MySQL does not show
-    /// which sessions delay a table flush.
+    /// The connection IDs and users of the clients that hold a conflicting lock.
     pub(crate) holders: BTreeMap<String, String>,
 }
 
@@ -110,6 +120,36 @@ pub(crate) async fn find_lock_wait(
         }
     }
     Ok(Some(wait))
+}
+
+/// MySQL does not show which sessions delay a table flush. Returns the connection IDs and users of
+/// the clients that can: those with `LOCK TABLES`, or with a statement that uses a table and is
+/// older than the wait.
+pub(crate) async fn find_flush_blockers(
+    session: &mut Session,
+    waited: Duration,
+) -> Result<BTreeMap<String, String>, SqlError> {
+    const HOLDERS: &str = "SELECT owner_thread_id AS thread, lock_type AS type \
+         FROM performance_schema.metadata_locks WHERE object_type='TABLE' AND lock_status='GRANTED'";
+    let mut locks = session.query(HOLDERS).await?;
+    let using: BTreeSet<String> = column_texts(&locks, "thread");
+    locks.retain(|row| text(row, "type") == "SHARED_READ_ONLY");
+    let locking: BTreeSet<String> = column_texts(&locks, "thread");
+    let query = format!(
+        "SELECT thread_id AS thread, processlist_id AS id, processlist_user AS user, \
+         processlist_command<>'Sleep' AND processlist_time>={} AS is_older {} \
+         AND NOT (processlist_state <=> '{FLUSH_WAIT}')",
+        waited.as_secs(),
+        from_client_sessions()
+    );
+    let clients = session.query(&query).await?;
+    let blockers = clients.iter().filter(|row| {
+        let thread = text(row, "thread");
+        locking.contains(&thread) || (using.contains(&thread) && text(row, "is_older") == "1")
+    });
+    Ok(blockers
+        .map(|row| (text(row, "id"), text(row, "user")))
+        .collect())
 }
 
 /// The IDs of the threads that compete with the applier for a lock.

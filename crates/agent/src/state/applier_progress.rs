@@ -51,7 +51,7 @@ impl ApplierProgress {
             self.lock_wait = None;
         }
         self.backlog = backlog;
-        if let Some(wait) = self.lasting_lock_wait(now) {
+        if let Some((_, wait)) = self.lasting_lock_wait(now) {
             replication.applier_waits = Some(wait.state.clone());
             replication.blocks_readers = wait.blocks_readers;
         }
@@ -87,9 +87,10 @@ impl ApplierProgress {
         self.lock_wait = wait.map(|wait| (since, wait));
     }
 
-    pub(crate) fn lasting_lock_wait(&self, now: Instant) -> Option<&LockWait> {
+    pub(crate) fn lasting_lock_wait(&self, now: Instant) -> Option<(Duration, &LockWait)> {
         let (since, wait) = self.lock_wait.as_ref()?;
-        (now >= *since + LOCK_WAIT_MIN).then_some(wait)
+        let waited = now.duration_since(*since);
+        (waited >= LOCK_WAIT_MIN).then_some((waited, wait))
     }
 }
 

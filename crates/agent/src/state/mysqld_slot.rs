@@ -151,6 +151,14 @@ impl MysqldSlot {
             .unlocked_peers
             .filter(|open| runtime.peers.as_ref() == Some(open));
         runtime.applier_recovery.hide_transient_stop(&mut server);
+        // The operator must not take a brief interruption by the agent for a failure.
+        if runtime
+            .account_window
+            .is_some_and(|it| it.restarts_applier && !it.is_overdue)
+            && let Some(replication) = &mut server.replication
+        {
+            (replication.applier, replication.applier_error) = (true, None);
+        }
         runtime.applier.observe(&mut server, now);
         server.donating = runtime.is_donating;
         server.clients = runtime.clients;

@@ -116,6 +116,8 @@ pub(crate) struct MysqldRuntimeState {
     pub(crate) local_account_digests: Vec<String>,
     pub(crate) connection_reserve: ConnectionReserve,
     pub(crate) clients: u32,
+    /// Checksums of the statements that the agent ended because this server must stop.
+    pub(crate) ended_statements: std::collections::BTreeSet<String>,
     pub(crate) warmup: wire::Warmup,
     pub(crate) drift: Vec<wire::SettingDrift>,
     /// Accounts locked because an external replica used them to acknowledge commits.
@@ -197,9 +199,12 @@ impl MysqldRuntimeState {
 
 /// The agent has turned off `super_read_only` to change accounts.
 #[derive(Debug, Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct AccountWindow {
     pub(crate) was_offline: bool,
     pub(crate) suspends_scheduler: bool,
+    /// The agent has interrupted the applier, and must start it again.
+    pub(crate) restarts_applier: bool,
     /// An attempt to turn it on again has failed.
     pub(crate) is_overdue: bool,
 }

@@ -196,7 +196,7 @@ async fn account_change_waits_for_a_busy_applier() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn replica_stays_offline_if_a_long_statement_starts_during_an_account_change() {
+async fn long_statement_that_starts_during_an_account_change_is_restarted() {
     let cluster = cluster_with_table(2).await;
     let mut report = session_after(&cluster, REPORT).await;
     let mut delay = session_after(&cluster, "LOCK TABLES mysql.user READ").await;
@@ -212,29 +212,15 @@ async fn replica_stays_offline_if_a_long_statement_starts_during_an_account_chan
         delay.query_drop("UNLOCK TABLES").await.unwrap();
     };
     tokio::join!(cluster.execute_without_peers(1, Command::Peers), migrate);
-    for command in [
-        Command::ServeReads,
-        Command::OpenReads,
-        Command::Open { k: 0 },
-    ] {
-        let outcome = cluster.send(1, command).await.outcome;
-        assert!(
-            matches!(outcome, CommandOutcome::Refused { .. }),
-            "{outcome:?}"
-        );
-    }
-    cluster.execute(1, Command::Fence).await;
-    cluster.attach(1, 0).await;
-    let server = cluster.server(1).await;
-    assert!(server.read_only && server.offline);
-    report.query_drop("COMMIT").await.unwrap();
-    let peers = Some(cluster.peer_names(&[0]));
-    cluster
-        .wait_for_server(1, "the last list", |server| server.unlocked_peers == peers)
-        .await;
-    cluster.execute(1, Command::ServeReads).await;
     let read_only = report.query_first("SELECT @@super_read_only").await;
     assert_eq!(read_only.unwrap(), Some(true));
+    let server = cluster.server(1).await;
+    assert_eq!(
+        (server.offline, server.unlocked_peers),
+        (false, Some(Vec::new()))
+    );
+    report.query_drop("COMMIT").await.unwrap();
+    wait_until_applied(&cluster, 1, 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -270,9 +256,19 @@ async fn only_the_sessions_that_block_the_applier_are_ended() {
         wait_until_applied(&cluster, 1, 0).await;
         holder.ping().await.unwrap_err();
     }
+    let mut holder = session_after(&cluster, "DO 1").await;
+    let scan = tokio::spawn(async move { holder.query_drop("SELECT SLEEP(99) FROM shop.t").await });
+    let sleeping = "SELECT 1 FROM performance_schema.threads WHERE processlist_state='User sleep'";
+    wait_for_row(&cluster, 1, sleeping).await;
+    run_as_admin(&cluster, 0, "FLUSH TABLES").await;
+    wait_for_replication(&cluster, "a flush", |it| it.applier_waits.is_some()).await;
+    cluster.execute(1, Command::UnblockApplier).await;
+    wait_until_applied(&cluster, 1, 0).await;
+    scan.await.unwrap().unwrap_err();
+
     let repairs = cluster.execute(1, Command::UnblockApplier).await.repairs;
     let reasons: Vec<_> = repairs.iter().map(|it| it.reason.as_str()).collect();
-    assert_eq!(reasons, ["ApplierUnblocked"; 3]);
+    assert_eq!(reasons, ["ApplierUnblocked"; 4]);
     report.ping().await.unwrap();
     let outcome = cluster.send(0, Command::UnblockApplier).await.outcome;
     assert!(
