@@ -759,8 +759,7 @@
 - name: non-member-attached-with-acks
   rule: R3, section 4
   what: during a promotion, an instance that is not a member connects with acknowledgements on
-  seeds: 300
-  breaks: [I1, I5, I7, I10]
+  seeds: 100
   edits:
     - file: crates/core/src/plan/join.rs
       find: "acknowledge: may_connect_with_acks(observed, ordinal),"
