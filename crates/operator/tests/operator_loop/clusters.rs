@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use fake_api::fault::Fault;
+use katazuke_core::replication::disruption::CALM_MILLISECONDS;
 use serde_json::{Value, json};
 
 use crate::fake::operator_process::OperatorProcess;
@@ -41,6 +42,14 @@ pub(crate) fn uids(env: &TestEnv, plural: &str) -> Vec<Value> {
 /// Lets the status stabilize, then asserts that no writes or events follow.
 pub(crate) async fn assert_idle(env: &TestEnv) {
     env.advance(SETTLE_TIME).await;
+    // A hold on the PodDisruptionBudget outlasts the replicas' lag.
+    let clusters = env.api.all("mysqlclusters");
+    if clusters
+        .iter()
+        .any(|it| it["status"]["disruption"].is_object())
+    {
+        env.advance(Duration::from_millis(CALM_MILLISECONDS)).await;
+    }
     let before = env.api.writes_and_events().len();
     env.advance(IDLE_PERIOD).await;
     let after = env.api.writes_and_events();

@@ -115,6 +115,29 @@ async fn new_leader_continues_the_hold_until_its_original_limit() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn long_backup_expires_quietly_and_later_lag_gets_its_own_hold() {
+    let env = TestEnv::new(8, &[("shop", 3)]);
+    let _process = start_held_cluster(&env).await;
+    update_spec(&env, &json!({"maxDrainWait": "30s"}));
+    report(
+        &env,
+        Some(|state| {
+            if let MysqldState::Running { server } = &mut state.mysqld {
+                server.donating = server.read_only;
+            }
+        }),
+    );
+    wait_for_budget(&env, 2, WAIT_TIMEOUT).await;
+    env.advance(PROMPTLY).await;
+    report(&env, Some(lag));
+    env.advance(Duration::from_secs(115)).await;
+    assert_eq!(budget(&env)["minAvailable"], 2);
+    assert_eq!(event_messages(&env, "DrainWaitExpired"), [] as [String; 0]);
+    wait_for_budget(&env, 3, WAIT_TIMEOUT).await;
+    assert_eq!(env.status("shop")["disruption"]["reason"], "ReplicaBehind");
+}
+
+#[tokio::test(start_paused = true)]
 async fn zero_limit_releases_the_budget_but_keeps_the_status() {
     let env = TestEnv::new(3, &[("shop", 3)]);
     let _process = start_held_cluster(&env).await;

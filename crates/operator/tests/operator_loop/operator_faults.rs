@@ -103,6 +103,10 @@ async fn inject_and_recover(env: &TestEnv, fault: OperatorFault) -> Vec<String> 
     env.wait_until("the Pod is recreated", WAIT_TIMEOUT * 2, is_recreated)
         .await;
     assert_eq!(env.status("shop")["primary"], primary);
+    // The replica returns with the backlog of the whole fault.
+    let is_released = |env: &TestEnv| env.status("shop")["disruption"].is_null();
+    env.wait_until("the hold on evictions ends", WAIT_TIMEOUT, is_released)
+        .await;
     assert_idle(env).await;
     written
 }

@@ -26,8 +26,8 @@ const IDLE_REQUEUE_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_THRESHOLD: Duration = Duration::from_mins(1);
 /// The interval while an agent runs a job, which keeps backups from competing with a clone.
 const JOB_REQUEUE_INTERVAL: Duration = Duration::from_secs(5);
-/// The interval while evictions are held, at which the time limit is checked.
-const HOLD_REQUEUE_INTERVAL: Duration = Duration::from_secs(1);
+/// The interval at which the time limit of a hold, or a primary's grace period, is checked.
+const DEADLINE_REQUEUE_INTERVAL: Duration = Duration::from_secs(1);
 /// Timers that agents measure advance only with their frames, so they can be due several times.
 const MIN_TIMEOUT_DELAY: Duration = Duration::from_millis(50);
 /// The delay after the API server rejects an action.
@@ -79,6 +79,10 @@ pub(super) fn next_requeue(
     };
     let observed = &decision.observed;
     let is_held = stored_disruption(&decision.base).is_some_and(|it| !it.limit_reached);
+    let primary = observed.record.primary_ordinal();
+    let keeps_serving = primary
+        .and_then(|it| observed.agent(it))
+        .is_some_and(|it| it.keeps_serving);
     let timeout = follows_progress(decision)
         .then(|| next_timeout_milliseconds(observed))
         .flatten()
@@ -90,7 +94,7 @@ pub(super) fn next_requeue(
         timers.action_due,
         (!timers.has_reported).then_some(ACTIVE_REQUEUE_INTERVAL),
         has_job(observed).then_some(JOB_REQUEUE_INTERVAL),
-        is_held.then_some(HOLD_REQUEUE_INTERVAL),
+        (is_held || keeps_serving).then_some(DEADLINE_REQUEUE_INTERVAL),
     ];
     Requeue::After(
         delays

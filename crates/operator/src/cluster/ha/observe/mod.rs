@@ -219,6 +219,16 @@ fn unknown_annotations(cluster: &MySQLCluster) -> Vec<String> {
         .collect()
 }
 
+/// Whether a terminating Pod has time to wait for a better switchover target. Its agent assumes the
+/// grace period of the Pod spec, but `kubectl drain --grace-period` can grant less. So can a node
+/// shutdown, which sets no `deletionTimestamp`. That timestamp is the end of the grace period.
+fn has_grace_left(pod: &KubePod, now_seconds: u64) -> bool {
+    const REQUIRED_SECONDS: u64 = 25;
+    let end = pod.metadata.deletion_timestamp.as_ref();
+    end.and_then(|end| u64::try_from(end.0.as_second()).ok())
+        .is_some_and(|end| end >= now_seconds + REQUIRED_SECONDS)
+}
+
 fn observe_instance(inputs: &SnapshotInputs<'_>, cluster: &str, ordinal: Ordinal) -> Instance {
     let name = format!("{cluster}-{ordinal}");
     let pod_spec = inputs
@@ -247,12 +257,10 @@ fn observe_instance(inputs: &SnapshotInputs<'_>, cluster: &str, ordinal: Ordinal
     let agent = match inputs.agent_snapshots.get(&ordinal) {
         Some(AgentSnapshot::Reachable(reachable)) => {
             let uids = own_and_adopted_uids(inputs.cluster);
-            Seen::Present(convert_agent_state(
-                cluster,
-                &uids,
-                reachable,
-                inputs.now_seconds,
-            ))
+            let mut agent = convert_agent_state(cluster, &uids, reachable, inputs.now_seconds);
+            let pod = inputs.pods.as_ref().and_then(|pods| pods.get(&name));
+            agent.keeps_serving &= pod.is_some_and(|it| has_grace_left(it, inputs.now_seconds));
+            Seen::Present(agent)
         }
         Some(AgentSnapshot::Unreachable {
             milliseconds,

@@ -444,3 +444,22 @@ fn role_labels_round_trip_and_detect_missing_label() {
         );
     }
 }
+
+#[test]
+fn primary_keeps_serving_only_within_the_granted_grace_period() {
+    let mut state = state(&running_mysqld(false, false));
+    state.keeps_serving = true;
+    let agent = AgentSnapshot::Reachable(Box::new(reachable_agent(state)));
+    let agents = BTreeMap::from([(Ordinal(0), agent)]);
+    // The snapshot is taken at 00:16:40.
+    for (end, expected) in [
+        (Some("1970-01-01T00:17:05Z"), true),
+        (Some("1970-01-01T00:17:04Z"), false),
+        (None, false),
+    ] {
+        let pod = json!({"metadata": {"name": "shop-0", "deletionTimestamp": end}});
+        let pods = vec![serde_json::from_value(pod).unwrap()];
+        let observed = snapshot(&cluster(None), &agents, Some(pods));
+        assert_eq!(observed.agent(Ordinal(0)).unwrap().keeps_serving, expected);
+    }
+}

@@ -7,13 +7,16 @@ use api::{DisruptionStatus, MySQLCluster};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use katazuke_core::Situation;
-use katazuke_core::replication::disruption::{BudgetAdvice, CALM_MILLISECONDS};
+use katazuke_core::replication::disruption::{BudgetAdvice, CALM_MILLISECONDS, DisruptionBlocker};
 use kube::ResourceExt;
 use tokio::time::Instant;
 
 use crate::cluster::ha::decision::PassDecision;
 use crate::events::{ClusterEvent, EventReason};
 use crate::model::disruption::{is_limit_reached, limit_seconds, stored_disruption};
+
+/// The time that a waiting drain gets between an expired hold and the next one.
+const MIN_RELEASE_SECONDS: u64 = 120;
 
 #[derive(Default)]
 pub(super) struct DisruptionTracker {
@@ -38,12 +41,15 @@ impl DisruptionTracker {
         );
         let mut next = match &decision.budget {
             _ if is_changing_primary => stored?.clone(),
-            BudgetAdvice::Hold(blocker) => DisruptionStatus {
-                since: stored.map_or_else(|| whole_seconds(now), |it| it.since.clone()),
-                reason: blocker.name().to_owned(),
-                message: blocker.describe(&decision.observed),
-                limit_reached: false,
-            },
+            BudgetAdvice::Hold(blocker) => {
+                let new = DisruptionStatus {
+                    since: whole_seconds(now),
+                    reason: blocker.name().to_owned(),
+                    message: blocker.describe(&decision.observed),
+                    limit_reached: false,
+                };
+                continue_or_start(stored, new, limit_seconds(&decision.base.spec))
+            }
             BudgetAdvice::Release if Instant::now() >= inherited_until => return None,
             BudgetAdvice::Keep | BudgetAdvice::Release => stored?.clone(),
         };
@@ -52,14 +58,44 @@ impl DisruptionTracker {
     }
 }
 
+/// A hold keeps its start. After it has expired, another reason starts a new one, so that a long
+/// backup does not leave later lag unprotected.
+fn continue_or_start(
+    stored: Option<&DisruptionStatus>,
+    new: DisruptionStatus,
+    limit_seconds: u64,
+) -> DisruptionStatus {
+    let Some(stored) = stored else { return new };
+    let elapsed = new.since.0.as_second().abs_diff(stored.since.0.as_second());
+    if !stored.limit_reached || stored.reason == new.reason || limit_seconds == 0 {
+        DisruptionStatus {
+            since: stored.since.clone(),
+            ..new
+        }
+    } else if elapsed.saturating_sub(limit_seconds) < MIN_RELEASE_SECONDS {
+        // The expired reason stays, so that the new one still differs from it afterwards.
+        stored.clone()
+    } else {
+        new
+    }
+}
+
 fn whole_seconds(time: Timestamp) -> Time {
     Time(Timestamp::from_second(time.as_second()).unwrap_or(time))
 }
 
 /// The Event for a status write that ends a hold at its limit.
-pub(super) fn expiry_event(before: &MySQLCluster, after: &MySQLCluster) -> Option<ClusterEvent> {
+pub(super) fn expiry_event(decision: &PassDecision, after: &MySQLCluster) -> Option<ClusterEvent> {
     let expired = stored_disruption(after).filter(|it| it.limit_reached)?;
-    if stored_disruption(before)?.limit_reached || limit_seconds(&after.spec) == 0 {
+    // Every backup of a large database outlasts the limit.
+    let is_routine = matches!(
+        decision.budget,
+        BudgetAdvice::Hold(DisruptionBlocker::CopyDonor(_))
+    );
+    if is_routine
+        || stored_disruption(&decision.base)?.limit_reached
+        || limit_seconds(&after.spec) == 0
+    {
         return None;
     }
     let message = format!(

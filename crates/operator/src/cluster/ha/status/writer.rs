@@ -83,7 +83,7 @@ impl StatusWriter {
             self.written_at = Some(Instant::now());
             self.is_disruption_pruned =
                 desired.disruption.is_some() && stored_disruption(&written).is_none();
-            if let Some(event) = expiry_event(&base, &written) {
+            if let Some(event) = expiry_event(decision, &written) {
                 cluster.context.publish(&*written, event);
             }
         }
