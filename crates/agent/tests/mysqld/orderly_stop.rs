@@ -135,6 +135,23 @@ async fn terminating_primary_ends_a_long_update() {
     assert_eq!(state.orderly_stop, Some(executed));
 }
 
+/// The job's current statement would end during the look-ahead, and its next one would block the freeze.
+#[tokio::test(flavor = "multi_thread")]
+async fn freeze_does_not_wait_into_the_next_statement_of_a_batch_job() {
+    let cluster = start(1).await;
+    let mut client = cluster.instances[0].client().await.unwrap();
+    let batch = format!("UPDATE shop.t SET v = SLEEP(5) WHERE id = 1; {LONG_UPDATE}");
+    tokio::spawn(async move { client.query_drop(batch).await });
+    let old = "performance_schema.threads \
+               WHERE processlist_state = 'User sleep' AND processlist_time >= 4";
+    wait_until("a long statement", async || {
+        count(&cluster, 0, old).await > 0
+    })
+    .await;
+    let message = freeze(&cluster).await.unwrap_err();
+    assert!(message.starts_with("writes would wait for"), "{message}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn freeze_takes_no_lock_until_it_can_succeed() {
     let cluster = start(2).await;

@@ -19,6 +19,9 @@ pub(crate) const STATEMENT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 const REPETITION_GRACE_PERIOD: Duration = Duration::from_millis(150);
 /// Allows a lock wait of 2 s: the grace period and a short rollback.
 const FORCED_READ_ONLY_TIMEOUT: Duration = Duration::from_secs(4);
+/// A statement of this age counts as a blocker, however soon it would finish.
+const LONG_STATEMENT_SECONDS: u64 = 3;
+const AGE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const NAMED_SESSIONS_MAX: usize = 3;
 
@@ -44,11 +47,15 @@ pub(crate) struct Blocker {
     event_id: Option<String>,
     checksum: Option<String>,
     user: String,
-    seconds: String,
+    seconds: u64,
     pub(crate) is_committing: bool,
 }
 
 impl Blocker {
+    fn is_long(&self) -> bool {
+        self.seconds >= LONG_STATEMENT_SECONDS && !self.is_committing
+    }
+
     fn is_among(&self, others: &[Self]) -> bool {
         others
             .iter()
@@ -85,7 +92,9 @@ async fn current_holders(session: &mut Session) -> Result<Vec<Blocker>, SqlError
             event_id: column_text(row, "event"),
             checksum: column_text(row, "text_crc"),
             user: column_text(row, "user").unwrap_or_else(|| "the server".to_owned()),
-            seconds: column_text(row, "seconds").unwrap_or_else(|| "0".to_owned()),
+            seconds: column_text(row, "seconds")
+                .and_then(|it| it.parse().ok())
+                .unwrap_or(0),
             is_committing: column_text(row, "is_committing").as_deref() == Some("1"),
         })
     };
@@ -99,8 +108,18 @@ pub(crate) async fn find(
     context: &mut CommandSession<'_>,
     deadline: Instant,
 ) -> Result<Vec<Blocker>, SqlError> {
-    let holders = current_holders(&mut context.session).await?;
-    watch(context.running, &mut context.session, holders, deadline).await
+    let mut holders = current_holders(&mut context.session).await?;
+    while !holders.is_empty() && Instant::now() < deadline {
+        let next_check = deadline.min(Instant::now() + AGE_CHECK_INTERVAL);
+        holders = watch(context.running, &mut context.session, holders, next_check).await?;
+        // Waiting for the end of a batch job's long statement would start the freeze just as its
+        // next one begins.
+        if holders.iter().any(Blocker::is_long) {
+            holders.retain(Blocker::is_long);
+            break;
+        }
+    }
+    Ok(holders)
 }
 
 /// Returns those of `remaining` that still run at `deadline`. Meanwhile ends the repetitions of
