@@ -1,6 +1,6 @@
 //! A cluster under a write load, with the faults and checks that its tests share.
 
-use e2e::{BackgroundClient, ClusterFixture, TABLE, Topology, Undo, test_bed};
+use e2e::{BackgroundClient, ClientConfig, ClusterFixture, TABLE, Topology, Undo, test_bed};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::json;
@@ -141,14 +141,26 @@ impl<'a> BusyDatabase<'a> {
         });
     }
 
-    pub(super) fn wait_for_switchover(&self) {
+    pub(super) fn wait_for_switchover(&self) -> ClientConfig {
         self.wait_without_outage("a switchover", |status| {
             status
                 .primary()
                 .is_some_and(|it| it != self.topology.primary)
         });
+        self.write_on_primary()
+    }
+
+    /// Commits on the recorded primary, and returns a client of its Pod. For a second after a change
+    /// of primary, kube-proxy also routes the Service to the old one (decision 0004).
+    pub(super) fn write_on_primary(&self) -> ClientConfig {
+        let status = test_bed().snapshot(&self.cluster.name).unwrap().unwrap();
+        let client = self.cluster.pod_client(status.primary().unwrap());
         self.cluster
-            .app_sql("UPDATE items SET v = v + 1 WHERE id = 1");
+            .wait_for_rows(&client, "SELECT @@read_only", "0");
+        client
+            .sql("UPDATE items SET v = v + 1 WHERE id = 1")
+            .unwrap();
+        client
     }
 
     pub(super) fn node_of(&self, pod: &str) -> String {

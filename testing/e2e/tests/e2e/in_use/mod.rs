@@ -7,6 +7,7 @@ mod node_pool;
 use std::time::Instant;
 
 use e2e::{SharedCluster, Undo, test_bed};
+use serde_json::json;
 use testbed::harness::Signal;
 
 use database::BusyDatabase;
@@ -92,7 +93,7 @@ fn replica_that_catches_up_replaces_a_slowly_recovering_primary() {
             let status = test_bed().snapshot(&cluster.name).unwrap().unwrap();
             status.primary().is_some_and(|it| it != topology.primary)
         });
-        cluster.app_sql("UPDATE items SET v = v + 1 WHERE id = 1");
+        database.write_on_primary();
         drop(resume);
         assert_eq!(database.finish(), 1);
     });
@@ -104,8 +105,8 @@ fn eviction_during_a_long_update_is_one_switchover() {
         let database = BusyDatabase::start(topology);
         let _update = database.start_statement("UPDATE orders SET v = 1 + SLEEP(0.3)");
         database.evict_when_allowed(&topology.primary);
-        database.wait_for_switchover();
-        assert_eq!(topology.cluster.app_sql("SELECT SUM(v) FROM orders"), "0");
+        let primary = database.wait_for_switchover();
+        assert_eq!(primary.sql("SELECT SUM(v) FROM orders").unwrap(), "0");
         assert_eq!(database.finish_planned_work(), 1);
     });
 }
@@ -155,6 +156,11 @@ fn rolling_restart_ends_on_a_warm_primary() {
          WHERE name = 'app/orders' AND page_type = 'INDEX'";
     SHARED.run(|topology| {
         let cluster = topology.cluster;
+        // InnoDB would keep half of the small pool free, and evict a table that is scanned once.
+        let config = json!({"innodb_lru_scan_depth": "100", "innodb_old_blocks_time": "0"});
+        cluster.apply_spec(&json!({"replicas": 3, "config": config}));
+        let setting = "SELECT @@innodb_old_blocks_time";
+        cluster.wait_for_rows(&cluster.pod_client(&topology.primary), setting, "0");
         let database = BusyDatabase::start(topology);
         cluster.app_sql("ALTER TABLE orders ADD note VARCHAR(3000) AS (REPEAT('x', 3000)) STORED");
         cluster.app_sql(SCAN);
@@ -168,10 +174,10 @@ fn rolling_restart_ends_on_a_warm_primary() {
 
         let old_pods = cluster.pods();
         cluster.run_plugin("restart");
-        database.wait_for_switchover();
+        let primary = database.wait_for_switchover();
         let cached_pages = || cluster.admin_sql(CACHED_PAGES).parse::<u32>().unwrap();
         let warm = cached_pages();
-        cluster.app_sql(SCAN);
+        primary.sql(SCAN).unwrap();
         let all = cached_pages();
         println!("the new primary had {warm} of the table's {all} pages");
         database.wait_without_outage("every Pod to be replaced", |_| {
