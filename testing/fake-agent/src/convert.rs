@@ -51,6 +51,7 @@ pub fn state(speaker: StateSource, agent: &Agent) -> AgentState {
         mysqld: mysqld(agent, &cluster),
         terminating: agent.terminating,
         keeps_serving: agent.keeps_serving,
+        freeze_look_ahead_milliseconds: 0,
         orderly_stop: agent.orderly_stop.clone(),
         job: agent.job.as_ref().map(|running| job(&running.description)),
         job_failure: agent.job_failure.clone(),

@@ -39,7 +39,7 @@ pub(super) fn race_starting_primary(observed: &Observed) -> PlanBuilder {
 }
 
 /// Ends the sessions that block an applier, on a replica whose readers have nowhere else to go, and
-/// on one member if a terminating primary has no successor.
+/// on one member after another while a terminating primary has no successor.
 pub(super) fn unblock(observed: &Classified<'_>) -> PlanBuilder {
     let mut steps = PlanBuilder::default();
     let mut replicas: Vec<Ordinal> = replica_ordinals(observed)

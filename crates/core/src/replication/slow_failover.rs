@@ -27,7 +27,7 @@ pub(crate) const OVERTAKE_MILLISECONDS: u64 = 2_000;
 
 /// The same after an orderly stop. That start needs no recovery, and when all instances start
 /// together, the primary should not lose its role for being a little slower.
-pub(crate) const ORDERLY_OVERTAKE_MILLISECONDS: u64 = 30_000;
+pub(crate) const ORDERLY_OVERTAKE_MILLISECONDS: u64 = 15_000;
 
 /// The members that could be elected, in the order of the election. Empty while a member is
 /// starting: it may hold transactions that the restart check (re-1) cannot see yet.
