@@ -104,6 +104,11 @@ impl TestCluster {
             )
             .await;
         assert_eq!(applied, 0, "the relay log was not applied in time");
+        // STOP REPLICA alone takes 60 s if the relay log ends in a partial transaction (fact 13).
+        let coordinator = "SELECT processlist_id FROM performance_schema.threads \
+                           WHERE name = 'thread/sql/replica_sql'";
+        let id = self.query_scalar(server, coordinator).await;
+        let _nothing: Vec<u64> = self.query_rows(server, &format!("KILL {id}")).await;
         let promote = [
             Statement::Receiver(Switch::Off),
             Statement::Applier(Switch::Off),
