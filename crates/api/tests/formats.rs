@@ -32,6 +32,8 @@ const DURATIONS: [(&str, RangeInclusive<u64>); 13] = [
         POSITIVE,
     ),
 ];
+/// Fields that no release has yet.
+const UNRELEASED: [&str; 1] = ["mysqlclusters.maxDrainWait"];
 const SCHEDULE: &str = "mysqlclusters.backup.schedule";
 const TIME: &str = "mysqlclusters.restore.time";
 
@@ -187,7 +189,7 @@ fn baseline_values_are_still_admitted() {
     };
     let owned = |texts: &str| texts.split('|').map(str::to_owned).collect::<Vec<_>>();
     let durations = owned("0s|0d|1s|007s|300s|1800s|5m|30m|24h|14d|99999s|99999h|99999d");
-    for (path, _) in DURATIONS {
+    for (path, _) in DURATIONS.iter().filter(|it| !UNRELEASED.contains(&it.0)) {
         assert_admitted(path, &durations);
     }
     let times = owned("2026-12-24T10:15:00Z|2028-02-29T23:59:59.123456789-23:59");
