@@ -108,7 +108,7 @@ impl TestCluster {
         let coordinator = "SELECT processlist_id FROM performance_schema.threads \
                            WHERE name = 'thread/sql/replica_sql'";
         let id = self.query_scalar(server, coordinator).await;
-        let _nothing: Vec<u64> = self.query_rows(server, &format!("KILL {id}")).await;
+        self.lab.kill_thread(server, id).await.unwrap();
         let promote = [
             Statement::Receiver(Switch::Off),
             Statement::Applier(Switch::Off),

@@ -84,6 +84,12 @@ impl RealServers {
         Ok(self.server(name)?.mysqld.port)
     }
 
+    /// Kills a thread as the administrator, who may also end system threads.
+    pub async fn kill_thread(&mut self, name: ServerId, id: u64) -> Result<()> {
+        let mysqld = &mut self.server(name)?.mysqld;
+        mysqld.query_rows(&format!("KILL {id}")).await.map(drop)
+    }
+
     /// Executes a step without waiting for replication to settle.
     pub async fn step(&mut self, step: &Step) -> Result<StepResult> {
         match step {
