@@ -37,9 +37,14 @@ impl BuildProfile {
     }
 }
 
-/// The Rust target of this machine. The test infrastructure runs only on Linux with glibc.
+/// The Rust target of this machine, which runs macOS or Linux with glibc.
 pub fn host_tuple() -> String {
-    format!("{}-unknown-linux-gnu", std::env::consts::ARCH)
+    let system = if cfg!(target_os = "macos") {
+        "apple-darwin"
+    } else {
+        "unknown-linux-gnu"
+    };
+    format!("{}-{system}", std::env::consts::ARCH)
 }
 
 /// The folder with this checkout's binaries: in the target directory that Cargo is
