@@ -6,6 +6,7 @@
 
 #![warn(missing_docs)]
 
+mod admission;
 mod auto_expand;
 mod backup;
 mod backup_rules;
@@ -25,6 +26,7 @@ mod network;
 mod platform_rules;
 mod pod_template;
 mod proxy;
+mod resources_policy;
 mod rules;
 mod settings;
 mod source;
@@ -33,6 +35,7 @@ mod sql_object;
 mod status;
 mod user;
 
+pub use admission::{AdmissionPolicy, AdmissionRule};
 pub use auto_expand::AutoExpandSpec;
 pub use backup::{
     BackupSpec, EncryptionType, MySQLBackup, MySQLBackupSpec, RestoreSpec, ScratchSpec,
@@ -48,7 +51,6 @@ pub use crd::{backup_crd, crd, database_crd, game_day_crds, user_crd};
 pub use database::{DatabaseDeletionPolicy, InitSqlSpec, MySQLDatabase, MySQLDatabaseSpec};
 pub use durations::{TimeError, parse_seconds as parse_duration_seconds, to_rfc3339};
 pub use formats::duration::DURATION_PATTERN;
-pub use formats::quantity::BYTE_RESOURCES;
 pub use formats::schedule::{CronSchedule, ScheduleError};
 pub use game_day::{
     ApprovalMode, CrashPoint, Drill, DrillTarget, ExpectedPrimary, GameDay, GameDayRun,
@@ -65,12 +67,13 @@ pub use ha::{
 };
 pub use maintenance::{MaintenanceStatus, MaintenanceWindow, MaintenanceWork};
 pub use managed_settings::{MANAGED_SETTINGS, ManagedSetting, managed_setting, setting_stem};
-pub use network::{ServiceTemplate, ServiceType, TlsSpec, TrafficPolicy};
+pub use network::{IpFamilyPolicy, ServiceTemplate, ServiceType, TlsSpec, TrafficPolicy};
 pub use pod_template::{EMBEDDED_POD_FIELDS, PodTemplate};
 pub use proxy::ProxySpec;
+pub use resources_policy::{CPUS_MAX, resources_policy};
 pub use settings::{
-    REMOVED_SETTINGS, RemovedSetting, SettingValue, SettingsPolicy, SettingsRule, image_series,
-    is_enforced_value, removed_setting, render_settings_page, settings_policy,
+    REMOVED_SETTINGS, RemovedSetting, SettingValue, image_series, is_enforced_value,
+    removed_setting, render_settings_page, settings_policy,
 };
 pub use source::{
     PromotionPolicy, PromotionRisk, SeedPolicy, SourcePhase, SourceSpec, SourceStatus,
@@ -85,8 +88,9 @@ pub use sql_object::{
     DATABASE_PRIVILEGES, GLOBAL_PRIVILEGES, KeyRef, SqlObjectStatus, canonical_privilege,
 };
 pub use status::{
-    ClusterWarning, DisruptionStatus, InstanceStatus, MySQLClusterStatus, PrimaryChangeStatus,
-    RetainedVolume, Role, RollbackArchiveStatus, RollbackArchiveSummary, has_negative_polarity,
+    ClusterWarning, DisruptionStatus, InstanceStatus, MySQLClusterStatus, PROGRESSING,
+    PrimaryChangeStatus, RetainedVolume, Role, RollbackArchiveStatus, RollbackArchiveSummary,
+    has_negative_polarity,
 };
 pub use user::{GrantSpec, MySQLUser, MySQLUserSpec, PasswordSpec};
 

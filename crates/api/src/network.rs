@@ -32,6 +32,20 @@ pub struct ServiceTemplate {
     /// Port on every node. Allocated by Kubernetes if unset. Requires type NodePort or LoadBalancer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_port: Option<i32>,
+    /// Whether the Service gets both an IPv4 and an IPv6 address. A new Service has one address by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ip_family_policy: Option<IpFamilyPolicy>,
+}
+
+/// How many IP families a Service has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum IpFamilyPolicy {
+    /// The Kubernetes cluster's first family.
+    SingleStack,
+    /// Both, if the Kubernetes cluster is dual-stack.
+    PreferDualStack,
+    /// Both. A single-stack Kubernetes cluster rejects the Service.
+    RequireDualStack,
 }
 
 /// Where a Service can be reached from.

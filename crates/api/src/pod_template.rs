@@ -35,7 +35,7 @@ pub struct PodTemplate {
     /// Required node labels.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub node_selector: BTreeMap<String, String>,
-    /// Pod affinity. By default, instances prefer separate nodes and zones.
+    /// Pod affinity. Instances also prefer separate nodes and zones, unless podAntiAffinity is an empty object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub affinity: Option<Affinity>,
     /// Pod tolerations.

@@ -167,6 +167,7 @@ pub const OWNED_FIELDS: &[OwnedFields] = &[
             ".spec.clusterIP",
             ".spec.externalTrafficPolicy",
             ".spec.internalTrafficPolicy",
+            ".spec.ipFamilyPolicy",
             ".spec.loadBalancerClass",
             ".spec.loadBalancerSourceRanges",
             ".spec.ports",

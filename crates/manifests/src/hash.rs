@@ -8,7 +8,6 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
-use std::fmt::Write;
 
 use crate::pod::InstanceGeneration;
 use crate::quantity;
@@ -137,7 +136,7 @@ pub(crate) fn compute_spec_hash(
     };
     // Deterministic: fields serialize in declaration order and maps are sorted.
     let bytes = serde_json::to_vec(&input).ok()?;
-    Some(to_hex(&Sha256::digest(bytes)))
+    Some(sha256_hex(&bytes))
 }
 
 /// Identifies the part of the spec from which backup and restore Jobs are built. It does not depend
@@ -160,14 +159,14 @@ pub fn job_spec_hash(cluster: &ValidatedCluster) -> Option<String> {
     if cluster.accepts_inexact_restore {
         bytes.extend(wire::backup::ACCEPT_INEXACT_RESTORE.bytes());
     }
-    Some(to_hex(&Sha256::digest(bytes)))
+    Some(sha256_hex(&bytes))
 }
 
 /// Identifies what a restore was asked to restore. A new field must be skipped while it has its
 /// default value, or an operator upgrade would restart running restores.
 pub fn restore_target_hash(restore: &RestoreSpec) -> String {
     let bytes = serde_json::to_vec(restore).unwrap_or_default();
-    to_hex(&Sha256::digest(bytes))
+    sha256_hex(&bytes)
 }
 
 /// Identifies the part of the spec from which proxy Pods are built.
@@ -200,9 +199,7 @@ pub(crate) fn proxy_spec_hash(cluster: &ValidatedCluster, proxy: &ProxySpec) -> 
         limited,
         template,
     );
-    to_hex(&Sha256::digest(
-        serde_json::to_vec(&input).unwrap_or_default(),
-    ))
+    sha256_hex(&serde_json::to_vec(&input).unwrap_or_default())
 }
 
 fn normalize_quantities(quantities: &mut BTreeMap<String, Quantity>) {
@@ -213,10 +210,6 @@ fn normalize_quantities(quantities: &mut BTreeMap<String, Quantity>) {
     }
 }
 
-fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        // Writing to a String does not fail.
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+fn sha256_hex(bytes: &[u8]) -> String {
+    format!("{:x}", Sha256::digest(bytes))
 }

@@ -47,9 +47,11 @@ pub const EXPANDED_FOR_RESTORE: &str = "mysql.katazuke.dev/expanded-for-restore"
 pub const SWITCHOVER: &str = "mysql.katazuke.dev/switchover";
 /// Cluster annotation that starts the postponed work with this `status.maintenance.id`.
 pub const START_MAINTENANCE: &str = "mysql.katazuke.dev/start-maintenance";
-/// ConfigMap annotation with the resources and Pod template in effect, if there is a maintenance
-/// window.
+/// ConfigMap annotation with the resources and Pod template in effect, and the work that has
+/// started if there is a maintenance window.
 pub const MAINTENANCE_STATE: &str = "mysql.katazuke.dev/maintenance-state";
+/// The well-known Node label with the zone.
+pub const ZONE: &str = "topology.kubernetes.io/zone";
 /// Pod template annotation whose change requests a rolling restart.
 pub const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 /// Cluster annotation: comma-separated names of manually fenced instances.

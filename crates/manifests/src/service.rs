@@ -4,7 +4,7 @@
 use crate::labels::{self, Component, Labels};
 use crate::validate::ValidatedCluster;
 use crate::{names, owner, pod};
-use api::{ServiceTemplate, ServiceType, TrafficPolicy};
+use api::{IpFamilyPolicy, ServiceTemplate, ServiceType, TrafficPolicy};
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::api::discovery::v1::EndpointPort;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -114,6 +114,7 @@ pub(crate) fn client_service(
         external_traffic_policy,
         internal_traffic_policy,
         node_port,
+        ip_family_policy,
     } = template;
     let labels = labels::merge(labels, labels::common_labels(cluster, Component::Routing));
     let mut metadata = owner::owned_metadata(cluster, name, labels);
@@ -130,6 +131,7 @@ pub(crate) fn client_service(
             load_balancer_class: load_balancer_class.clone(),
             external_traffic_policy: external_traffic_policy.map(policy_name),
             internal_traffic_policy: internal_traffic_policy.map(policy_name),
+            ip_family_policy: ip_family_policy.map(family_policy_name),
             selector: Some(selector),
             ..ServiceSpec::default()
         }),
@@ -149,6 +151,14 @@ fn policy_name(policy: TrafficPolicy) -> String {
     match policy {
         TrafficPolicy::Cluster => "Cluster".to_owned(),
         TrafficPolicy::Local => "Local".to_owned(),
+    }
+}
+
+fn family_policy_name(policy: IpFamilyPolicy) -> String {
+    match policy {
+        IpFamilyPolicy::SingleStack => "SingleStack".to_owned(),
+        IpFamilyPolicy::PreferDualStack => "PreferDualStack".to_owned(),
+        IpFamilyPolicy::RequireDualStack => "RequireDualStack".to_owned(),
     }
 }
 

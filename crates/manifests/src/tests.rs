@@ -310,6 +310,7 @@ fn ownership_table_matches_builders() {
     let service = json!({
         "loadBalancerSourceRanges": ["192.0.2.0/24"], "loadBalancerClass": "internal",
         "externalTrafficPolicy": "Local", "internalTrafficPolicy": "Local",
+        "ipFamilyPolicy": "PreferDualStack",
     });
     cluster.replica_service = serde_json::from_value(service).unwrap();
     let mut unused: Vec<(&str, &str)> = Vec::new();

@@ -264,3 +264,44 @@ fn rejects_mount_inside_the_data_volume() {
     );
     assert!(validate(&resource(&mount("/var/lib/mysql-files"))).is_ok());
 }
+
+#[test]
+fn affinity_keeps_the_default_spreading_unless_it_opts_out() {
+    let preferred = "preferredDuringSchedulingIgnoredDuringExecution";
+    let required = "requiredDuringSchedulingIgnoredDuringExecution";
+    let rules = |affinity: &Value| {
+        let cluster = cluster(&json!({"podTemplate": {"affinity": affinity}}));
+        pod(&cluster)["spec"]["affinity"]["podAntiAffinity"].clone()
+    };
+    let default = rules(&Value::Null);
+    let [node, zone] = [&default[preferred][0], &default[preferred][1]];
+    let term = json!({"topologyKey": "rack", "labelSelector": {"matchLabels": {"app": "cache"}}});
+    let weighted = json!({"weight": 1, "podAffinityTerm": term});
+    for (affinity, expected) in [
+        (json!({}), default.clone()),
+        (json!({"nodeAffinity": {}}), default.clone()),
+        (json!({"podAffinity": {required: [term]}}), default.clone()),
+        (
+            json!({"podAntiAffinity": {required: [term]}}),
+            json!({required: [term], preferred: [node, zone]}),
+        ),
+        (
+            json!({"podAntiAffinity": {preferred: [weighted]}}),
+            json!({preferred: [weighted, node, zone]}),
+        ),
+        (json!({"podAntiAffinity": {}}), json!({})),
+    ] {
+        assert_eq!(rules(&affinity), expected, "{affinity}");
+    }
+}
+
+#[test]
+fn ip_family_policy_is_set_only_on_request() {
+    for policy in ["SingleStack", "PreferDualStack", "RequireDualStack"] {
+        let cluster = cluster(&json!({"primaryService": {"ipFamilyPolicy": policy}}));
+        let services = manifests::services(&cluster);
+        let actual =
+            [services.primary, services.replica].map(|it| it.spec.unwrap().ip_family_policy);
+        assert_eq!(actual, [Some(policy.to_owned()), None]);
+    }
+}

@@ -111,8 +111,8 @@ pub(crate) fn pod_spec(
         automount_service_account_token: _,
         parse_error: _,
     } = cluster.pod_template.clone();
-    let mut affinity =
-        affinity.unwrap_or_else(|| prefer_spreading(&labels::instance_selector(cluster)));
+    let mut affinity = affinity.unwrap_or_default();
+    prefer_spreading(&mut affinity, &labels::instance_selector(cluster));
     cluster.platform.require_architecture(&mut affinity);
     PodSpec {
         hostname: Some(names::instance(&cluster.name, instance.ordinal)),
@@ -368,8 +368,13 @@ pub(crate) fn secret_volume(name: String, only: Option<[&str; 3]>) -> SecretVolu
     }
 }
 
-/// Prefers separate nodes and zones for the Pods with these labels.
-pub(crate) fn prefer_spreading(selector: &labels::Labels) -> Affinity {
+/// Adds a preference for separate nodes and zones for the Pods with these labels. A preference
+/// cannot make a Pod unschedulable, so it is safe beside any rule of the user's. An empty
+/// `podAntiAffinity` opts out.
+pub(crate) fn prefer_spreading(affinity: &mut Affinity, selector: &labels::Labels) {
+    if affinity.pod_anti_affinity == Some(PodAntiAffinity::default()) {
+        return;
+    }
     let term = |key: &str, weight: i32| WeightedPodAffinityTerm {
         weight,
         pod_affinity_term: PodAffinityTerm {
@@ -378,16 +383,11 @@ pub(crate) fn prefer_spreading(selector: &labels::Labels) -> Affinity {
             ..PodAffinityTerm::default()
         },
     };
-    Affinity {
-        pod_anti_affinity: Some(PodAntiAffinity {
-            preferred_during_scheduling_ignored_during_execution: Some(vec![
-                term("kubernetes.io/hostname", 100),
-                term("topology.kubernetes.io/zone", 50),
-            ]),
-            required_during_scheduling_ignored_during_execution: None,
-        }),
-        ..Affinity::default()
-    }
+    let rules = affinity.pod_anti_affinity.get_or_insert_default();
+    let preferred = &mut rules.preferred_during_scheduling_ignored_during_execution;
+    preferred
+        .get_or_insert_default()
+        .extend([term("kubernetes.io/hostname", 100), term(labels::ZONE, 50)]);
 }
 
 pub(crate) fn probe(path: &str, period_seconds: i32, failures: i32) -> Probe {

@@ -55,7 +55,7 @@ pub fn pod_template(cluster: &ValidatedCluster, proxy: &ProxySpec, image: &str) 
         }
     }
     let affinity = pod.spec.affinity.get_or_insert_default();
-    affinity.pod_anti_affinity = pod::prefer_spreading(&selector(cluster)).pod_anti_affinity;
+    pod::prefer_spreading(affinity, &selector(cluster));
     pod.shorten_node_failure_tolerations();
     pod.spec.init_containers = None;
     pod.spec.termination_grace_period_seconds = Some(TERMINATION_GRACE_SECONDS.into());

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::fmt::Debug;
 
+use k8s_openapi::api::core::v1::LocalObjectReference;
 use katazuke_core::record::Ordinal;
 use manifests::{ValidatedCluster, image_check};
 use serde::{Deserialize, Serialize};
@@ -65,7 +66,7 @@ impl InstanceImage {
 }
 
 /// What is known about earlier images. It is stored, so the field names must not change.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct ImageHistory {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -73,6 +74,9 @@ pub(crate) struct ImageHistory {
     /// The working image's settings, kept until mysqld has started with a newly accepted image.
     #[serde(skip_serializing_if = "Option::is_none")]
     working_config: Option<BTreeMap<String, String>>,
+    /// The working image's pull Secrets, kept as long as its settings.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    working_pull_secrets: Option<Vec<LocalObjectReference>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     rolled_back: Option<RolledBack>,
 }
@@ -131,6 +135,7 @@ impl ImageHistory {
         let image = image.clone();
         self.working = Some(WorkingImage { image, series });
         self.working_config = None;
+        self.working_pull_secrets = None;
     }
 
     /// Returns to the working image if the accepted one fails before it has ever started.
@@ -157,6 +162,9 @@ impl ImageHistory {
         accepted.image.clone_from(&working.image);
         if let Some(config) = self.working_config.take() {
             accepted.config = config;
+        }
+        if let Some(secrets) = self.working_pull_secrets.take() {
+            accepted.pod_template.image_pull_secrets = secrets;
         }
     }
 
@@ -217,8 +225,13 @@ impl ImageHistory {
             Some(working) if working.image != desired.image => {
                 self.working_config
                     .get_or_insert_with(|| previous.config.clone());
+                self.working_pull_secrets
+                    .get_or_insert_with(|| previous.pod_template.image_pull_secrets.clone());
             }
-            Some(_) | None => self.working_config = None,
+            Some(_) | None => {
+                self.working_config = None;
+                self.working_pull_secrets = None;
+            }
         }
     }
 }

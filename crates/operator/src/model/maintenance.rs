@@ -14,13 +14,15 @@ pub(crate) struct StartedWork {
 }
 
 /// What a new leader needs, besides the image and settings, to recreate a Pod without the pending
-/// changes.
+/// or refused changes. The template includes the pull Secrets of the accepted image.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct StoredMaintenance {
     pub resources: ContainerResources,
     pub pod_template: PodTemplate,
-    pub started: StartedWork,
+    /// `None` unless a maintenance window applies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub started: Option<StartedWork>,
 }
 
 /// The text for `status.why` and the Event.

@@ -1,5 +1,6 @@
 //! Image changes are checked before any instance stops, and rolled back if they fail to start.
 
+use fake_api::fault::Fault;
 use serde_json::{Value, json};
 
 use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages};
@@ -210,4 +211,58 @@ async fn previous_image_keeps_its_pull_secrets() {
         pod["spec"]["imagePullSecrets"],
         json!([{"name": "old"}, {"name": "new"}])
     );
+}
+
+/// Replaces the operator and the Pod `shop-0`, and returns the new Pod's spec.
+async fn recreate_under_new_leader(env: &TestEnv, process: OperatorProcess) -> Value {
+    let pod = |env: &TestEnv| env.api.get("pods", NAMESPACE, "shop-0");
+    let old_uid = pod(env).unwrap()["metadata"]["uid"].clone();
+    drop(process);
+    env.api.delete("pods", "shop-0");
+    let _next = OperatorProcess::start(env, "operator-b", 1);
+    env.wait_until("shop-0 is recreated", WAIT_TIMEOUT * 2, |env| {
+        pod(env).is_some_and(|pod| pod["metadata"]["uid"] != old_uid)
+    })
+    .await;
+    pod(env).unwrap()["spec"].clone()
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_leader_keeps_the_pull_secrets_after_a_refusal_or_rollback() {
+    for unusable in ["mysql:missing", "mysql:crashing"] {
+        let (env, process) = start("mysql:9.7", 1).await;
+        for (image, secret) in [("mysql:9.7.9", "old"), (unusable, "new")] {
+            let template = json!({"imagePullSecrets": [{"name": secret}]});
+            update_spec(&env, &json!({"image": image, "podTemplate": template}));
+            wait_for_image(&env, "mysql:9.7.9").await;
+        }
+        wait_for_unreconciled(&env, &[unusable]).await;
+        let spec = recreate_under_new_leader(&env, process).await;
+        let expected = json!([{"name": "old"}, {"name": "new"}]);
+        assert_eq!(spec["imagePullSecrets"], expected, "{unusable}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_leader_recreates_pods_without_a_refused_template() {
+    let rejected = json!({"priorityClassName": "typo"});
+    let invalid = json!({"runAsUser": 0});
+    for (template, reason, replicas) in [
+        (&rejected, "rejects the changed Pod", 1),
+        (&rejected, "rejects the changed Pod", 3),
+        (&invalid, "runAsUser", 3),
+    ] {
+        let (env, process) = start("mysql:9.7", replicas).await;
+        let before = env.api.get("pods", NAMESPACE, "shop-0").unwrap();
+        env.api.set_faults(Some(Box::new(|call| {
+            (call.body["spec"]["priorityClassName"] == "typo").then_some(Fault::Reject(403))
+        })));
+        update_spec(&env, &json!({"podTemplate": template}));
+        wait_for_unreconciled(&env, &[reason]).await;
+        assert_eq!(
+            recreate_under_new_leader(&env, process).await,
+            before["spec"]
+        );
+        assert_eq!(deleted_instances(&env), ["pods/shop-0"]);
+    }
 }

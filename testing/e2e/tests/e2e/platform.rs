@@ -1,9 +1,9 @@
 //! Clusters on a restrictive platform: admission policies, sidecars, drains, DNS and certificates.
 
-use e2e::{ClusterFixture, Undo, mysql_image, test_bed};
+use e2e::{ClusterFixture, Undo, mysql_image, plugin, test_bed};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use serde_json::{Value, json};
-use testbed::host::{run_with_stdin, write};
+use testbed::host::{run, run_with_stdin, write};
 use testbed::workload::{Writer, wall_micros, write_gap};
 
 /// In the range that OpenShift assigns.
@@ -170,6 +170,37 @@ fn cluster_that_never_started_does_not_block_a_drain() {
         "--delete-emptydir-data",
         "--timeout=60s",
     ]);
+}
+
+#[test]
+fn shared_node_is_reported_and_a_rebuild_leaves_it() {
+    let cluster = ClusterFixture::namespace_only("shared-node");
+    let nodes = cluster.kubectl(&[
+        "get",
+        "nodes",
+        "--output=jsonpath={.items[*].metadata.name}",
+    ]);
+    let nodes: Vec<&str> = nodes.split_whitespace().collect();
+    let uncordon = Undo(|| drop(test_bed().cluster.kubectl(["uncordon", nodes[1], nodes[2]])));
+    cluster.kubectl(&["cordon", nodes[1], nodes[2]]);
+    let linux = json!({"key": "kubernetes.io/os", "operator": "In", "values": ["linux"]});
+    let affinity = json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {
+        "nodeSelectorTerms": [{"matchExpressions": [linux]}],
+    }}});
+    cluster.apply_spec(&json!({"replicas": 3, "podTemplate": {"affinity": affinity}}));
+    cluster.wait_until_healthy();
+    let shared = format!("shop-0, shop-1, shop-2 share node {}.", nodes[0]);
+    cluster.wait_for_warning(&["InstancesShareNode", &shared]);
+    assert!(
+        cluster
+            .field("pod/shop-0", "/spec/affinity/podAntiAffinity")
+            .is_object()
+    );
+
+    drop(uncordon);
+    let namespace = &cluster.name.namespace;
+    run(plugin().args(["rebuild", "shop", "shop-2", "--yes", "-n", namespace])).unwrap();
+    cluster.wait_for_warning(&["Instances shop-0, shop-1 share node"]);
 }
 
 /// A stale cache entry and a failed lookup delay replication alike. This needs no timing.

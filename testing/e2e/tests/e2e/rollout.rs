@@ -3,6 +3,7 @@
 use e2e::{ClusterFixture, test_bed};
 use serde_json::{Value, json};
 use testbed::image::{MYSQL, MYSQL_8_4, MysqlImage};
+use testbed::terminal::Terminal;
 
 /// The kubelet can take more than a minute to update a mounted ConfigMap.
 const CONFIG_SECONDS_MAX: u64 = 180;
@@ -79,4 +80,37 @@ fn upgrades_from_8_4_to_9_7_under_load() {
     }
     wait_for_check_pod_deletion(&cluster);
     cluster.stop_and_verify(writer);
+}
+
+#[test]
+fn previous_pull_secrets_survive_an_operator_restart() {
+    MysqlImage::V8_4.check_available().unwrap();
+    let template = |name: &str| json!({"imagePullSecrets": [{"name": name}]});
+    let cluster = ClusterFixture::namespace_only("pull-secrets");
+    for name in ["old", "new"] {
+        cluster.kubectl(&["create", "secret", "generic", name]);
+    }
+    cluster.apply_spec(&json!({"replicas": 1, "podTemplate": template("old")}));
+    cluster.wait_until_healthy();
+    patch_spec(
+        &cluster,
+        &json!({"image": MYSQL_8_4, "podTemplate": template("new")}),
+    );
+    cluster.wait_for_problem(&["cannot be downgraded"]);
+
+    for count in [0, 2] {
+        test_bed()
+            .scale_operator(count, &mut Terminal::new())
+            .unwrap();
+    }
+    cluster.kubectl(&["delete", "pod/shop-0"]);
+    cluster.poll_until("shop-0 to be recreated", || {
+        !cluster
+            .kubectl(&["get", "pod/shop-0", "--ignore-not-found"])
+            .is_empty()
+    });
+    assert_eq!(
+        cluster.field("pod/shop-0", "/spec/imagePullSecrets"),
+        json!([{"name": "old"}, {"name": "new"}])
+    );
 }

@@ -48,6 +48,7 @@ use images::check::reconcile_image_check;
 use owned_objects::OwnedObjects;
 use pass::Pass;
 use pods::pending_reasons::PendingReasons;
+use pods::placement::placement_warnings;
 use pods::reconcile_pods;
 use proxy::Proxy;
 use report::{Reporter, all_conditions, all_warnings};
@@ -265,6 +266,7 @@ impl ResourceReconciler {
             all_conditions(pass, &review, errors, &self.applier, &self.missing_secrets);
         conditions.extend(self.growth.condition(&pass.resource.spec));
         let mut warnings = all_warnings(pass, review.warnings);
+        warnings.extend(placement_warnings(pass, self.reporter.last_report()));
         warnings.extend(self.growth.warnings());
         warnings.extend_from_slice(self.proxy.warnings());
         ResourceReport {

@@ -6,6 +6,7 @@
 //! the rest of the new spec. A new cluster's image is accepted unchecked. A change that passes may
 //! still wait for the maintenance window ([`super::maintenance`]).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use kube::Resource;
 use manifests::{Identity, ValidatedCluster, names, validate};
 
 use super::config::validation::{changed_immutable_settings, rolled_back_config, validate_config};
-use super::config::{has_previous_config, option_file, previous_spec};
+use super::config::{has_previous_config, option_file, previous_spec, stored_spec_for_invalid};
 use super::error::ReconcileError;
 use super::images::check::review_image;
 use super::images::upgrade_hold::Upgrade;
@@ -75,7 +76,7 @@ impl SpecReviewer {
             Ok(desired) => desired,
             Err(invalid) => {
                 review.refusals = invalid.iter().map(ToString::to_string).collect();
-                review.valid_spec = last_spec.cloned();
+                review.valid_spec = last_spec.cloned().or_else(|| spec_for_repairs(pass));
                 return Some(review);
             }
         };
@@ -95,7 +96,7 @@ impl SpecReviewer {
         }
         let can_create_pods = self
             .pod_admission
-            .review(pass, &mut desired, &mut review)
+            .review(pass, &spec, &mut desired, &mut review)
             .await;
         let instances =
             self.image_aliases
@@ -158,6 +159,16 @@ impl SpecReviewer {
         review.valid_spec = Some(Arc::new(spec));
         Some(review)
     }
+}
+
+/// What a new leader uses while the spec is invalid. It starts no planned work.
+fn spec_for_repairs(pass: Pass<'_>) -> Option<Arc<ValidatedSpec>> {
+    let mut spec = stored_spec_for_invalid(pass)?;
+    spec.cluster.platform.clone_from(&pass.context.platform);
+    spec.cluster.identity = identity(pass);
+    spec.restartable = Some(BTreeSet::new());
+    spec.holds_volumes = true;
+    Some(Arc::new(spec))
 }
 
 /// Whether the rolling restart must wait. Adds the reason to `review`, except for a sidecar and

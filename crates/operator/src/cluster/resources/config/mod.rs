@@ -1,5 +1,5 @@
-//! Reconciles the `my.cnf` ConfigMap, which also stores the accepted image. One write therefore
-//! changes both, and a new leader continues with the same pair.
+//! Reconciles the `my.cnf` ConfigMap, which also stores the accepted image, resources and Pod
+//! template. One write therefore changes all of them, and a new leader creates the same Pods.
 
 pub(super) mod option_file;
 pub(super) mod validation;
@@ -25,6 +25,8 @@ use crate::model::validated_spec::ValidatedSpec;
 const ACCEPTED_IMAGE: &str = "mysql.katazuke.dev/accepted-image";
 /// ConfigMap annotation with the `ImageHistory` as JSON.
 const IMAGE_HISTORY: &str = "mysql.katazuke.dev/image-history";
+/// Half of Kubernetes' limit for all annotations of an object.
+const STORED_TEMPLATE_BYTES_MAX: usize = 128 * 1024;
 
 pub(super) async fn reconcile_config_map(
     pass: Pass<'_>,
@@ -38,13 +40,14 @@ pub(super) async fn reconcile_config_map(
         (ACCEPTED_IMAGE.to_owned(), valid_spec.cluster.image.clone()),
         (IMAGE_HISTORY.to_owned(), history),
     ]);
-    if let Some(started) = valid_spec.started.clone() {
-        let state = StoredMaintenance {
-            resources: valid_spec.cluster.resources.clone(),
-            pod_template: valid_spec.cluster.pod_template.clone(),
-            started,
-        };
-        let state = serde_json::to_string(&state).unwrap_or_default();
+    let state = StoredMaintenance {
+        resources: valid_spec.cluster.resources.clone(),
+        pod_template: valid_spec.cluster.pod_template.clone(),
+        started: valid_spec.started.clone(),
+    };
+    let state = serde_json::to_string(&state).unwrap_or_default();
+    // Without a maintenance window the copy is only a fallback, so its size must not block my.cnf.
+    if valid_spec.started.is_some() || state.len() <= STORED_TEMPLATE_BYTES_MAX {
         let annotations = desired.annotations_mut();
         annotations.insert(MAINTENANCE_STATE.to_owned(), state);
     }
@@ -123,14 +126,37 @@ pub(super) fn previous_spec(
     }
 }
 
+/// Replaces the parts of an invalid spec that the ConfigMap stores, so that a new leader can still
+/// recreate Pods. Returns `None` if nothing is stored or another part is invalid.
+pub(super) fn stored_spec_for_invalid(pass: Pass<'_>) -> Option<ValidatedSpec> {
+    let map = cached_config_map(pass).filter(|map| is_created_by(&**map, pass.uid))?;
+    let state = stored_state(&map)?;
+    let mut resource = pass.resource.clone();
+    resource
+        .spec
+        .image
+        .clone_from(map.annotations().get(ACCEPTED_IMAGE)?);
+    resource.spec.resources = state.resources;
+    resource.spec.pod_template = state.pod_template;
+    // `stored_spec` reads both from my.cnf.
+    resource.spec.config.clear();
+    resource.spec.components.clear();
+    let cluster = manifests::validate(&resource).ok()?;
+    Some(stored_spec(pass, &cluster, Some(&map)))
+}
+
+fn stored_state(map: &ConfigMap) -> Option<StoredMaintenance> {
+    serde_json::from_str(map.annotations().get(MAINTENANCE_STATE)?).ok()
+}
+
 fn cached_config_map(pass: Pass<'_>) -> Option<Arc<ConfigMap>> {
     let name = names::config_map(&pass.key.name);
     let map = pass.context.caches.config_maps.get(pass.key, &name);
     map.filter(|map| has_my_cnf(map))
 }
 
-/// Returns `desired` with the stored settings and image. If an older operator wrote the
-/// ConfigMap or it is missing, the image comes from the Pods.
+/// Returns `desired` with the stored settings, image, resources and Pod template. If an older
+/// operator wrote the ConfigMap or it is missing, the image comes from the Pods.
 fn stored_spec(
     pass: Pass<'_>,
     desired: &ValidatedCluster,
@@ -144,12 +170,10 @@ fn stored_spec(
     let annotation = |key| map?.annotations().get(key);
     let history = annotation(IMAGE_HISTORY).and_then(|text| serde_json::from_str(text).ok());
     spec.images = history.unwrap_or_default();
-    if let Some(text) = annotation(MAINTENANCE_STATE)
-        && let Ok(state) = serde_json::from_str::<StoredMaintenance>(text)
-    {
+    if let Some(state) = map.and_then(stored_state) {
         spec.cluster.resources = state.resources;
         spec.cluster.pod_template = state.pod_template;
-        spec.started = Some(state.started);
+        spec.started = state.started;
     }
     let image = annotation(ACCEPTED_IMAGE).cloned();
     if let Some(image) = image.or_else(|| other_image_of_pods(pass, &spec)) {

@@ -2,6 +2,7 @@
 
 use api::{ContainerResources, PodTemplate};
 use k8s_openapi::api::core::v1::Pod;
+use katazuke_core::record::Ordinal;
 use kube::api::PostParams;
 use kube::{Api, ResourceExt};
 use manifests::{FieldManager, ValidatedCluster};
@@ -11,9 +12,10 @@ use crate::cluster::resources::images::matches_spec;
 use crate::cluster::resources::pass::Pass;
 use crate::cluster::resources::spec_review::SpecReview;
 use crate::k8s::api_error::is_namespace_terminating;
+use crate::model::record::is_bootstrapped;
 use crate::model::validated_spec::ValidatedSpec;
 
-/// The last Pod settings that the API server is known to admit. A new leader starts without them.
+/// The last Pod settings that the API server is known to admit.
 struct AdmittedPod {
     spec_hash: Option<String>,
     template: PodTemplate,
@@ -27,20 +29,26 @@ pub(crate) struct PodAdmission {
 
 impl PodAdmission {
     /// Adds a refusal or an error to `review` unless the desired Pod is admitted. `desired` then
-    /// gets the last admitted settings, so that a lost Pod can still be recreated. Returns false if
-    /// no Pod can be created at all.
+    /// gets the last admitted settings, or else those of `previous`, so that a lost Pod can still
+    /// be recreated. Returns false if no Pod is known to be admitted.
     pub(crate) async fn review(
         &mut self,
         pass: Pass<'_>,
+        previous: &ValidatedSpec,
         desired: &mut ValidatedCluster,
         review: &mut SpecReview,
     ) -> bool {
         let pods = pass.instance_pods();
-        let Some((ordinal, _)) = pods.first() else {
-            return true;
+        let is_changed = desired.pod_template != previous.cluster.pod_template
+            || desired.resources != previous.cluster.resources;
+        let ordinal = match pods.first() {
+            Some((ordinal, _)) => *ordinal,
+            // Losing the last Pod must not put a rejected change into effect.
+            None if is_changed && is_bootstrapped(pass.resource) => Ordinal(0),
+            None => return true,
         };
         let spec = ValidatedSpec::new(desired.clone(), pass.context.agent_image.clone());
-        let pod = spec.pod(*ordinal, 0);
+        let pod = spec.pod(ordinal, 0);
         // The hash covers everything that a user can change in the Pod.
         let spec_hash = manifests::spec_hash(&pod).map(str::to_owned);
         let is_known = self
@@ -72,6 +80,14 @@ impl PodAdmission {
             Err(error) => review.errors.push(error),
         }
         let Some(admitted) = &self.admitted else {
+            // A maintenance window keeps the previous settings itself, and identifies the
+            // postponed work by `desired`.
+            if previous.started.is_none() {
+                desired
+                    .pod_template
+                    .clone_from(&previous.cluster.pod_template);
+                desired.resources.clone_from(&previous.cluster.resources);
+            }
             return false;
         };
         desired.pod_template.clone_from(&admitted.template);

@@ -5,6 +5,7 @@ mod adoption;
 mod autoscalers;
 pub(super) mod health;
 pub(super) mod pending_reasons;
+pub(super) mod placement;
 
 use std::collections::BTreeMap;
 

@@ -1,0 +1,77 @@
+//! Warnings about instances that share a node or zone.
+
+use serde_json::{Value, json};
+
+use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, cluster_event_messages};
+use crate::fake::operator_process::OperatorProcess;
+use crate::fake::test_env::TestEnv;
+use crate::images::start;
+
+async fn schedule(env: &TestEnv, nodes: [&str; 3]) {
+    for (ordinal, node) in nodes.iter().enumerate() {
+        env.api.change("pods", &format!("shop-{ordinal}"), |pod| {
+            pod["spec"]["nodeName"] = json!(node);
+        });
+    }
+    env.advance(SETTLE_TIME).await;
+}
+
+fn add_node(env: &TestEnv, name: &str, zone: &str) {
+    let metadata = json!({"name": name, "labels": {"topology.kubernetes.io/zone": zone}});
+    let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata});
+    env.api.put("v1", "nodes", node);
+}
+
+#[tokio::test(start_paused = true)]
+async fn shared_node_is_reported_once_until_the_instances_are_spread() {
+    let (env, process) = start("mysql:9.7", 3).await;
+    schedule(&env, ["a", "b", "a"]).await;
+    let message = "Instances shop-0, shop-2 share node a. If that node fails, writes stop. If their \
+        volumes are lost with it, acknowledged writes can be lost. Make another node available, \
+        then delete the Pod of one of these replicas. If its volume is local to the node, move it \
+        with `kubectl katazuke rebuild shop REPLICA --namespace db` instead.";
+    let expected = json!([{"reason": "InstancesShareNode", "message": message}]);
+    assert_eq!(env.status("shop")["warnings"], expected);
+    assert!(env.is_healthy("shop"));
+    assert_idle(&env).await;
+
+    drop(process);
+    env.api.delete("pods", "shop-2");
+    let _next = OperatorProcess::start(&env, "operator-b", 1);
+    env.advance(WAIT_TIMEOUT).await;
+    assert_eq!(env.status("shop")["warnings"], expected);
+    schedule(&env, ["a", "b", "a"]).await;
+    schedule(&env, ["a", "b", "c"]).await;
+    assert_eq!(env.status("shop")["warnings"], Value::Null);
+    assert_eq!(
+        cluster_event_messages(&env, "InstancesShareNode"),
+        [message]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn shared_zone_is_reported_once_there_are_enough_zones() {
+    let (env, _process) = start("mysql:9.7", 3).await;
+    for (node, zone) in [("a", "east"), ("b", "east"), ("c", "west")] {
+        add_node(&env, node, zone);
+    }
+    schedule(&env, ["a", "b", "c"]).await;
+    assert_eq!(env.status("shop")["warnings"], Value::Null);
+
+    add_node(&env, "d", "north");
+    env.advance(WAIT_TIMEOUT).await;
+    let warnings = env.status("shop")["warnings"].clone();
+    assert!(
+        warnings
+            .to_string()
+            .contains("shop-0, shop-1 share zone east.")
+    );
+    env.api.delete("nodes", "d");
+    env.advance(WAIT_TIMEOUT).await;
+    assert_eq!(env.status("shop")["warnings"], warnings);
+
+    add_node(&env, "e", "north");
+    schedule(&env, ["a", "e", "c"]).await;
+    assert_eq!(env.status("shop")["warnings"], Value::Null);
+    assert_eq!(cluster_event_messages(&env, "InstancesShareZone").len(), 1);
+}
