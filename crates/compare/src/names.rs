@@ -12,6 +12,7 @@ use crate::servers::Servers;
 const BATCH_NAMES_MAX: usize = 32;
 /// In a larger database, a scan of all names for each batch costs more than the batch saves.
 const SCANNED_NAMES_MAX: usize = 10_000;
+/// Separate from the list that the copy uses, so that a database which it wrongly skips is detected.
 const SYSTEM_DATABASES: &str = "'mysql', 'sys', 'information_schema', 'performance_schema'";
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -21,11 +21,8 @@ const GROUPING_OPERATORS: [&str; 11] = ["or", "xor", "+", "-", "*", "/", "%", "D
 
 /// Splits SQL text into tokens, without comments.
 fn tokenize(text: &[u8], sql_mode: &str) -> Vec<String> {
-    // The tokenizer would skip the rows of a text that starts with INSERT.
-    let text = [b"DO ", text].concat();
-    dump::tokenize(&text, sql_mode)
+    dump::tokenize(text, sql_mode)
         .into_iter()
-        .skip(1)
         .map(|it| it.escape_ascii().to_string())
         .collect()
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use mysql_async::Row;
-use wire::quote;
+use wire::{quote, system_databases::SYSTEM_DATABASES_SQL};
 
 use crate::changes::digest;
 use crate::connection::{Connection, Error, bytes, texts};
@@ -12,8 +12,8 @@ use crate::members::{HAS_UNCLEAR_MEMBERS, read_exact_type};
 use crate::sizes::{TABLE_SIZES_QUERY, table_filter, table_size_query};
 use crate::table::{Column, Table};
 
-const SYSTEM: &str = "('mysql', 'sys', 'performance_schema', 'information_schema')";
-/// Other tables in the mysql schema are copied, because the source may log changes to them.
+/// The system databases except `mysql`. Tables that users added to `mysql` are copied, because the
+/// source may log changes to them.
 const WITHOUT_TABLES: &str = "('sys', 'performance_schema', 'information_schema')";
 /// The database or the table does not exist.
 const DROPPED: [u16; 2] = [1049, 1146];
@@ -117,7 +117,7 @@ async fn read_databases(
     let query = format!(
         "SELECT schema_name, default_collation_name, options FROM information_schema.schemata \
          JOIN information_schema.schemata_extensions USING (schema_name) \
-         WHERE schema_name NOT IN {SYSTEM}"
+         WHERE schema_name NOT IN {SYSTEM_DATABASES_SQL}"
     );
     let mut databases = Vec::new();
     for [name, collation, options] in snapshot.query(&query).await?.iter().map(texts) {
@@ -329,7 +329,8 @@ async fn read_programs(
     ] {
         let query = format!(
             "SELECT {kind}, {schema}_schema, {schema}_name, UNIX_TIMESTAMP({created}) \
-             FROM information_schema.{list} WHERE {schema}_schema NOT IN {SYSTEM} ORDER BY {order}"
+             FROM information_schema.{list} WHERE {schema}_schema NOT IN {SYSTEM_DATABASES_SQL} \
+             ORDER BY {order}"
         );
         for [kind, database, name, created] in snapshot.query(&query).await?.iter().map(texts) {
             let name = qualified(&database, &name);

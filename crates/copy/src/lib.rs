@@ -4,7 +4,8 @@
 //! [`LogicalCopy::read_definitions`] reads the definitions that they contain.
 //! [`LogicalCopy::create_schema`] creates those first, so that a rejected one fails early, and
 //! [`LogicalCopy::load`] copies the rows. The source's data is only read. Accounts are the caller's job.
-//! The tests with mysqld are in the agent's `mysqld` tier.
+//!
+//! The tests that need mysqld are in `crates/agent/tests/mysqld/standby`.
 
 mod catalog;
 mod changes;

@@ -1,7 +1,8 @@
 //! The statements that read a table's rows and insert them again without changing a bit.
 
-use std::{fmt::Write, sync::Arc};
+use std::sync::Arc;
 
+use data_encoding::HEXLOWER;
 use mysql_async::Row;
 
 use crate::connection::{Error, bytes};
@@ -62,6 +63,15 @@ impl Column {
         }
     }
 
+    /// The number of result columns that [`Self::expression`] selects.
+    fn result_columns(&self) -> usize {
+        if self.encoding == Encoding::Json {
+            2
+        } else {
+            1
+        }
+    }
+
     fn json_error(&self, failure: json::Failure) -> Error {
         let name = &self.name;
         Error::Unexpected(match failure {
@@ -77,12 +87,7 @@ impl Column {
     /// Returns a literal that compares as the index sorts, if the type has one.
     fn key_literal(&self, value: &[u8]) -> Option<String> {
         let text = String::from_utf8_lossy(value);
-        let hex = || {
-            value.iter().fold(String::new(), |mut hex, byte| {
-                let _ = write!(hex, "{byte:02x}");
-                hex
-            })
-        };
+        let hex = || HEXLOWER.encode(value);
         match &*self.data_type {
             _ if self.encoding == Encoding::Number => Some(text.into()),
             "char" | "varchar" => Some(format!("_{} X'{}'", self.character_set, hex())),
@@ -155,25 +160,30 @@ impl Table {
         let Some((key, limit)) = self.key_columns().zip(self.chunk_rows()) else {
             return format!("{select} USE INDEX ()");
         };
-        let mut condition = String::new();
-        for (index, row) in key.iter().rev().zip(after.into_iter().cycle()) {
-            let earlier = &self.columns[..*index];
-            let column = &self.columns[*index];
-            let types = earlier.iter().filter(|it| it.encoding == Encoding::Json);
-            let value = bytes(row, index + types.count()).unwrap_or_default();
-            let name = &column.name;
-            let value = column.key_literal(value).unwrap_or_default();
-            condition = match &*condition {
-                "" => format!("{name} > {value}"),
-                rest => format!("{name} > {value} OR ({name} = {value} AND ({rest}))"),
-            };
-        }
-        let filter = if after.is_some() { "WHERE" } else { "" };
+        let filter = if let Some(row) = after {
+            format!("WHERE {}", rows_after(&self.key_values(&key, row)))
+        } else {
+            String::new()
+        };
         let order: Vec<&str> = key.iter().map(|it| &*self.columns[*it].name).collect();
         format!(
-            "{select} FORCE INDEX (PRIMARY) {filter} {condition} ORDER BY t.{} LIMIT {limit}",
+            "{select} FORCE INDEX (PRIMARY) {filter} ORDER BY t.{} LIMIT {limit}",
             order.join(", t.")
         )
+    }
+
+    /// The name of each key column, with the literal of its value in a row of [`Self::select`].
+    fn key_values(&self, key: &[usize], row: &Row) -> Vec<(&str, String)> {
+        let mut values = Vec::new();
+        for &index in key {
+            let (earlier, column) = (&self.columns[..index], &self.columns[index]);
+            let position = earlier.iter().map(|it| it.result_columns()).sum();
+            // A primary key has no NULL, and `add_key_part` accepts only types with a literal.
+            let value = bytes(row, position).unwrap_or_default();
+            let literal = column.key_literal(value).unwrap_or_default();
+            values.push((column.name.as_str(), literal));
+        }
+        values
     }
 
     pub(crate) fn insert_prefix(&self) -> Vec<u8> {
@@ -198,10 +208,23 @@ impl Table {
                     json::encode(text, types, sql).map_err(|it| column.json_error(it))?;
                 }
             }
-            index += 1 + usize::from(column.encoding == Encoding::Json);
+            index += column.result_columns();
         }
         sql.push(b')');
         Ok(())
+    }
+}
+
+/// The condition for the rows that sort after a key, which is given as column names and literals.
+/// MySQL may not use the whole index for the shorter `(a, b) > (1, 2)`.
+fn rows_after(key: &[(&str, String)]) -> String {
+    match key {
+        [] => "FALSE".to_owned(),
+        [(name, value)] => format!("{name} > {value}"),
+        [(name, value), rest @ ..] => {
+            let rest = rows_after(rest);
+            format!("{name} > {value} OR ({name} = {value} AND ({rest}))")
+        }
     }
 }
 
@@ -219,4 +242,25 @@ pub(crate) fn append_quoted(value: &[u8], sql: &mut Vec<u8>) {
         sql.extend_from_slice(value);
     }
     sql.push(b'\'');
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_part_decides_only_if_the_earlier_parts_are_equal() {
+        let key = [("a", 1), ("b", 2), ("c", 3)].map(|(name, value)| (name, value.to_string()));
+        assert_eq!(rows_after(&key[..1]), "a > 1");
+        assert_eq!(
+            rows_after(&key),
+            "a > 1 OR (a = 1 AND (b > 2 OR (b = 2 AND (c > 3))))"
+        );
+    }
+
+    #[test]
+    fn a_text_key_keeps_its_bytes_and_character_set() {
+        let column = Column::new("a".into(), "varchar".into(), "latin1".into());
+        assert_eq!(column.key_literal(b"\0'\xe9").unwrap(), "_latin1 X'0027e9'");
+    }
 }

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::io::{self, BufRead};
 
+use wire::{quote, system_databases::SYSTEM_DATABASES};
+
 use crate::reader::{Statement, StatementReader};
-use crate::sql::{Backslash, Sql, quote_identifier};
+use crate::sql::{Backslash, InsertRows, Sql};
 use crate::table::TableDefinition;
 use crate::trial::{TRIAL_TABLE, Trial, TrialMode};
 use crate::{ExistingTables, Report, Target};
 
-const SYSTEM_DATABASES: [&str; 4] = ["information_schema", "mysql", "performance_schema", "sys"];
 const STORED_OBJECTS: &str = "VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT";
 /// In these, a byte of a multibyte character can equal a backslash or a backtick.
 const AMBIGUOUS_CHARACTER_SETS: &str = "big5|cp932|gb18030|gbk|sjis";
@@ -56,7 +57,7 @@ impl<'a, R: BufRead> Adapter<'a, R> {
     pub(crate) fn next_statement(&mut self) -> io::Result<Option<Statement>> {
         while let Some(mut statement) = self.reader.next_statement()? {
             self.line = statement.line;
-            let mut sql = Sql::parse(&statement.text, self.reader.backslash);
+            let mut sql = Sql::parse(&statement.text, self.reader.backslash, InsertRows::Skip);
             match self.adapt(&mut sql) {
                 Ok(()) => {
                     statement.text = sql.render();
@@ -208,7 +209,7 @@ impl<'a, R: BufRead> Adapter<'a, R> {
         // Even a dump without USE names its source database to set a stored program's collation.
         if sql.is(0, "ALTER") && self.selected_database.is_none() {
             database = self.current_database();
-            sql.replace(index..index + 1, &quote_identifier(&database));
+            sql.replace(index..index + 1, &quote::identifier(&database));
         }
         skip_system_database(&database)?;
         if sql.is(0, "DROP") {
@@ -344,7 +345,7 @@ impl<'a, R: BufRead> Adapter<'a, R> {
 
     fn app_account(&self) -> String {
         [&self.target.app_user, &self.target.app_host]
-            .map(|part| quote_identifier(part))
+            .map(|part| quote::identifier(part))
             .join("@")
     }
 
@@ -354,7 +355,7 @@ impl<'a, R: BufRead> Adapter<'a, R> {
             self.obstacle(&format!(
                 "Views or stored programs need a definer with access to database {database}. As \
                  the administrator, run: GRANT ALL ON {}.* TO {}",
-                quote_identifier(database),
+                quote::identifier(database),
                 self.app_account()
             ));
         }

@@ -4,6 +4,8 @@
 //! and [`import`] streams the adapted statements to the mysql client. `INSERT` and `REPLACE`
 //! statements are passed on byte for byte. Memory use depends on the largest statement and on the
 //! size of the schema, not on the number of rows.
+//!
+//! The tests that need mysqld are in `crates/agent/tests/mysqld/import`.
 
 mod adapt;
 mod reader;
@@ -17,7 +19,7 @@ mod trial;
 use std::io::{self, BufRead};
 
 pub use report::Report;
-pub use sql::tokenize;
+pub use sql::{tokenize, tokenize_without_rows};
 pub use target::{ExistingTables, Target};
 
 use adapt::Adapter;

@@ -6,7 +6,6 @@ use std::io::{self, BufRead};
 use crate::Target;
 use crate::adapt::Adapter;
 use crate::reader::Statement;
-use crate::sql::quote_identifier;
 
 /// The result of the last statement of every script.
 pub(crate) const COMPLETION_MARKER: &str = "completed";
@@ -23,7 +22,7 @@ pub(crate) struct Script<'a, R> {
 
 impl<'a, R: BufRead> Script<'a, R> {
     pub(crate) fn new(target: &'a Target, dump: R) -> Self {
-        let database = quote_identifier(&target.default_database());
+        let database = wire::quote::identifier(&target.default_database());
         // Before 8.4, a foreign key could refer to any index.
         let prologue = format!(
             "SET restrict_fk_on_non_standard_key = 0; \

@@ -3,8 +3,16 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// Enough tokens to reach the table name of an `INSERT`. Its rows are not tokenized.
+/// Enough tokens to reach the table name of an `INSERT`.
 const INSERT_TOKENS_MAX: usize = 8;
+
+/// Whether to tokenize the rows of an `INSERT` or `REPLACE`, which make up most of a dump.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum InsertRows {
+    Tokenize,
+    /// Stop after [`INSERT_TOKENS_MAX`] tokens.
+    Skip,
+}
 
 /// The meaning of a backslash in a string, which depends on `sql_mode`.
 #[derive(Clone, Copy, PartialEq)]
@@ -40,15 +48,16 @@ pub(crate) fn starts_line_comment(text: &[u8]) -> bool {
     matches!(text, [b'#', ..] | [b'-', b'-'] | [b'-', b'-', 0..=b' ', ..])
 }
 
-pub(crate) fn quote_identifier(name: &str) -> String {
-    format!("`{}`", name.replace('`', "``"))
+/// Splits SQL text that was written under `sql_mode` into words, quoted texts and single
+/// characters, without comments.
+pub fn tokenize<'a>(text: &'a [u8], sql_mode: &str) -> Vec<&'a [u8]> {
+    Sql::parse(text, Backslash::in_mode(sql_mode), InsertRows::Tokenize).token_texts()
 }
 
-/// Splits a `CREATE` statement that was written under `sql_mode` into words, quoted texts and
-/// single characters, without comments.
-pub fn tokenize<'a>(statement: &'a [u8], sql_mode: &str) -> Vec<&'a [u8]> {
-    let sql = Sql::parse(statement, Backslash::in_mode(sql_mode));
-    (0..sql.len()).map(|index| sql.token(index)).collect()
+/// Like [`tokenize`], but returns only the first few tokens of an `INSERT` or `REPLACE`. They
+/// include the table name, and can include the start of the first row.
+pub fn tokenize_without_rows<'a>(statement: &'a [u8], sql_mode: &str) -> Vec<&'a [u8]> {
+    Sql::parse(statement, Backslash::in_mode(sql_mode), InsertRows::Skip).token_texts()
 }
 
 /// A statement, addressed by token index. Comments and version comment markers are not tokens.
@@ -60,16 +69,18 @@ pub(crate) struct Sql<'a> {
 }
 
 impl<'a> Sql<'a> {
-    pub(crate) fn parse(text: &'a [u8], backslash: Backslash) -> Self {
+    pub(crate) fn parse(text: &'a [u8], backslash: Backslash, rows: InsertRows) -> Self {
         let mut sql = Self {
             text,
             tokens: Vec::new(),
             replacements: BTreeMap::new(),
         };
         let mut offset = 0;
-        while offset < text.len()
-            && !(sql.len() == INSERT_TOKENS_MAX && sql.is(0, "INSERT|REPLACE"))
-        {
+        while offset < text.len() {
+            let has_reached_rows = sql.len() == INSERT_TOKENS_MAX && sql.is(0, "INSERT|REPLACE");
+            if has_reached_rows && rows == InsertRows::Skip {
+                break;
+            }
             let rest = &text[offset..];
             if let Some(length) = separator_length(rest) {
                 offset += length;
@@ -91,6 +102,10 @@ impl<'a> Sql<'a> {
 
     pub(crate) fn len(&self) -> usize {
         self.tokens.len()
+    }
+
+    fn token_texts(&self) -> Vec<&'a [u8]> {
+        (0..self.len()).map(|index| self.token(index)).collect()
     }
 
     /// Returns an empty slice past the end.

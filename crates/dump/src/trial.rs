@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::io;
 
+use data_encoding::HEXLOWER;
+
 use crate::{Account, Client, Report, run_statements};
 
 pub(crate) const TRIAL_TABLE: &str = "import_trial";
@@ -42,9 +44,7 @@ impl Trial {
         statement: &[u8],
     ) {
         self.script.push_str("SET @import_trial = X'");
-        for byte in statement {
-            let _ = write!(self.script, "{byte:02x}");
-        }
+        HEXLOWER.encode_append(statement, &mut self.script);
         // A failed PREPARE deallocates the previous statement, so EXECUTE cannot run that one.
         self.script.push_str("'; PREPARE trial FROM @import_trial;");
         if mode == TrialMode::Execute {

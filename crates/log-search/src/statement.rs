@@ -16,7 +16,8 @@ pub struct Statement<'a> {
 impl<'a> Statement<'a> {
     pub fn parse(default_database: &'a str, text: &'a str) -> Self {
         let examined = &text[..text.floor_char_boundary(EXAMINED_BYTES_MAX)];
-        let tokens = dump::tokenize(examined.as_bytes(), "").into_iter();
+        // The rest of an INSERT is data, and tables that it only reads.
+        let tokens = dump::tokenize_without_rows(examined.as_bytes(), "").into_iter();
         Self {
             default_database,
             tokens: tokens.flat_map(str::from_utf8).collect(),
@@ -133,5 +134,16 @@ fn identifier(token: &str) -> Option<String> {
         }
         Some(("'", _)) => None,
         Some(_) | None => Some(token.to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_start_of_an_insert_is_shown() {
+        let statement = Statement::parse("", "INSERT INTO shop.cards (pin) VALUES (1234)");
+        assert_eq!(statement.redacted(), "INSERT INTO shop.cards (pin)");
     }
 }

@@ -3,6 +3,8 @@
 //! primary. It never sends a statement twice, and closes a session whose state it cannot prove.
 //!
 //! No safety rule depends on it: mysqld judges every login and enforces fencing.
+//!
+//! The tests that need mysqld are in `crates/agent/tests/mysqld/proxy`.
 
 mod backend;
 mod cause;

@@ -30,6 +30,7 @@ pub mod source;
 mod source_comparison;
 pub mod sql_object;
 mod state;
+pub mod system_databases;
 pub mod upgrade_check;
 pub mod variables;
 mod volume;
@@ -51,7 +52,7 @@ pub use notice::{
 pub use operator_fault::OperatorFault;
 pub use peer::{PeerReplicaStatus, PeerStatus, PeerStatusRequest, Topology, TopologyMember};
 pub use rollback_archive::{RollbackArchive, RollbackArchiveListing, RollbackArchiveReason};
-pub use size::format_size;
+pub use size::{format_size, format_size_as_quantity};
 pub use state::{
     AgentState, AutonomousStatus, BinlogPosition, DiskUsage, FsyncLatency, JobKind, JobProgress,
     MysqldExit, MysqldState, PersistedTopology, ReceiverState, RelayLogDurability,

@@ -1,7 +1,7 @@
 //! Manages system accounts without binlogging. Replication accounts authenticate with the
 //! instance's certificate and have no password.
 
-use std::{collections::BTreeSet, fmt::Write, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use sha2::{Digest, Sha256};
 
@@ -88,14 +88,9 @@ pub(crate) fn replication_user_name(peer: &str) -> String {
     if plain.len() <= USER_LENGTH_MAX {
         return plain;
     }
-    let digest = Sha256::digest(peer.as_bytes());
-    let mut short: String = plain.chars().take(USER_LENGTH_MAX - 13).collect();
-    short.push('_');
-    for byte in digest.iter().take(6) {
-        // Writing to a String does not fail.
-        let _ = write!(short, "{byte:02x}");
-    }
-    short
+    let digest = format!("{:x}", Sha256::digest(peer));
+    let prefix: String = plain.chars().take(USER_LENGTH_MAX - 13).collect();
+    format!("{prefix}_{}", &digest[..12])
 }
 
 /// SQL condition that `column` holds the user name of an instance. Other names with the same
@@ -327,6 +322,10 @@ mod tests {
     fn shortened_user_names_are_unique() {
         assert_eq!(replication_user_name("shop-0"), "kz_shop-0");
         let long = "a-very-long-cluster-name-of-a-team-1";
+        assert_eq!(
+            replication_user_name(long),
+            "kz_a-very-long-clus_1bbb6ce99e41"
+        );
         assert_eq!(replication_user_name(long).len(), USER_LENGTH_MAX);
         assert_ne!(
             replication_user_name(long),

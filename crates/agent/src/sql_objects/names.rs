@@ -1,6 +1,8 @@
 //! Spells database and table names as the server stores and matches them.
 
-use super::validate::{IDENTIFIER_LENGTH_MAX, SYSTEM_DATABASES};
+use wire::system_databases::SYSTEM_DATABASES;
+
+use super::validate::IDENTIFIER_LENGTH_MAX;
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct NameRules {

@@ -2,14 +2,13 @@
 //! rules, but a stored resource may predate them.
 
 use wire::sql_object::{PASSWORD_BYTES_MAX, Sensitive};
+use wire::system_databases::SYSTEM_DATABASES;
 
 use super::Rejection;
 
 const USER_LENGTH_MAX: usize = 32;
 pub(super) const IDENTIFIER_LENGTH_MAX: usize = 64;
 const RESERVED_USER_PREFIXES: [&str; 3] = ["mysql.", "katazuke_", "kz_"];
-pub(super) const SYSTEM_DATABASES: [&str; 4] =
-    ["mysql", "sys", "information_schema", "performance_schema"];
 
 /// MySQL stores names as utf8mb3 and removes spaces at their ends.
 fn name(kind: &str, name: &str, length_max: usize) -> Result<(), Rejection> {

@@ -8,12 +8,12 @@ use std::{
 
 use futures::future::try_join_all;
 use mysql_async::{Row, prelude::Queryable};
-use wire::quote;
+use wire::{quote, system_databases::SYSTEM_DATABASES_SQL};
 
 use crate::{
     BackupError,
     error::{is_resource_error, shorten},
-    mysqld::{SYSTEM_SCHEMAS, Server, qualified_name},
+    mysqld::{Server, qualified_name},
 };
 
 const ER_LOCK_WAIT_TIMEOUT: u16 = 1205;
@@ -36,7 +36,7 @@ pub(super) async fn keep_only(
     }
     let statement = format!(
         "SELECT schema_name FROM information_schema.schemata \
-         WHERE schema_name NOT IN {SYSTEM_SCHEMAS} ORDER BY 1"
+         WHERE schema_name NOT IN {SYSTEM_DATABASES_SQL} ORDER BY 1"
     );
     let existing: Vec<String> = server.query(&statement).await?;
     // With `lower_case_table_names`, MySQL stores names in lower case.

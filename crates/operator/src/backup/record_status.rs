@@ -101,7 +101,7 @@ pub(super) fn from_job(
 
 fn succeeded(backup: &MySQLBackup, summary: &BackupSummary, now: i64) -> MySQLBackupStatus {
     let verification = verification_status(summary.verification.as_ref());
-    let size = format_size(summary.size_bytes);
+    let size = wire::format_size_as_quantity(summary.size_bytes);
     let detail = verification.message.as_deref().unwrap_or_default();
     let mut message = format!("Backup {} ({size}) is in the store. {detail}", summary.id);
     if let Some(cause) = summary.inexact.as_deref() {
@@ -185,16 +185,6 @@ pub(super) fn verification_status(verification: Option<&Verification>) -> Verifi
     }
 }
 
-/// Formats a size with one decimal and a binary unit, as Kubernetes spells it.
-fn format_size(bytes: u64) -> String {
-    let mut units = [("Ti", 40), ("Gi", 30), ("Mi", 20)]
-        .into_iter()
-        .filter(|(_, shift)| bytes >> shift > 0);
-    let (unit, shift) = units.next().unwrap_or(("Ki", 10));
-    let tenths = (u128::from(bytes) * 10) >> shift;
-    format!("{}.{}{unit}", tenths / 10, tenths % 10)
-}
-
 /// The Event for a change of phase.
 pub(super) fn event(backup: &MySQLBackup, status: &MySQLBackupStatus) -> Option<ClusterEvent> {
     let previous = current(backup).phase;
@@ -216,15 +206,4 @@ pub(super) fn event(backup: &MySQLBackup, status: &MySQLBackupStatus) -> Option<
         reason,
         format!("MySQLBackup {name} {summary}. {message}"),
     ))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn sizes_use_binary_units() {
-        let sizes = [0, 1536, 5 << 20, (3 << 30) / 2, u64::MAX].map(format_size);
-        assert_eq!(sizes, ["0.0Ki", "1.5Ki", "5.0Mi", "1.5Gi", "16777215.9Ti"]);
-    }
 }

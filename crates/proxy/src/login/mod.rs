@@ -40,6 +40,37 @@ pub(crate) struct Login {
     pub(crate) place: Place,
 }
 
+/// Why a login ended without a session.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LoginError {
+    #[error("failed to configure the socket: {0}")]
+    Socket(#[source] io::Error),
+    #[error("failed to generate random bytes: {0}")]
+    Random(#[source] io::Error),
+    /// A TCP health check ends this way.
+    #[error("the client disconnected before its handshake: {0}")]
+    Disconnected(#[source] io::Error),
+    #[error("failed to read the client's handshake: {0}")]
+    Handshake(#[source] io::Error),
+    #[error("the client was refused with error {code}")]
+    Refused { code: u16 },
+    #[error("failed to send the result of the login: {0}")]
+    Reply(#[source] io::Error),
+}
+
+impl LoginError {
+    /// Whatever a client can cause is logged below the default level, so that it cannot fill the log.
+    pub(crate) fn log(&self) {
+        match self {
+            Self::Random(_) => tracing::warn!(error = %self, "a login failed"),
+            Self::Socket(_) | Self::Handshake(_) | Self::Refused { .. } | Self::Reply(_) => {
+                tracing::debug!(error = %self, "a login failed");
+            }
+            Self::Disconnected(_) => tracing::trace!(error = %self, "a login failed"),
+        }
+    }
+}
+
 pub(crate) async fn refuse_excess(proxy: &Proxy, mut tcp: TcpStream) {
     proxy.metrics.count_login(LoginResult::TooMany);
     let message = "too many connections. Raise spec.proxy.maxConnections or add replicas";
@@ -47,11 +78,11 @@ pub(crate) async fn refuse_excess(proxy: &Proxy, mut tcp: TcpStream) {
     let _ = link::write_plain_packet(&mut tcp, 0, &error.as_greeting()).await;
 }
 
-/// Returns `None` after a failure, which the client has been told of if possible.
-pub(crate) async fn accept(proxy: &Proxy, mut tcp: TcpStream) -> Option<(Link, Login)> {
-    link::configure(&tcp).ok()?;
-    let id = SESSION_IDS.start | (getrandom::u32().ok()? % SESSION_IDS.start);
-    let nonce = new_nonce().ok()?;
+/// Logs a new client in. The client is told of a failure if possible.
+pub(crate) async fn accept(proxy: &Proxy, mut tcp: TcpStream) -> Result<(Link, Login), LoginError> {
+    link::configure(&tcp).map_err(LoginError::Socket)?;
+    let id = new_session_id().map_err(LoginError::Random)?;
+    let nonce = new_nonce().map_err(LoginError::Random)?;
     let greeting = proxy.on_primary(|primary| async move {
         Ok(handshake::greeting(primary.greeting().await?, id, &nonce))
     });
@@ -60,25 +91,24 @@ pub(crate) async fn accept(proxy: &Proxy, mut tcp: TcpStream) -> Option<(Link, L
         Err((result, error)) => {
             proxy.metrics.count_login(result);
             let _ = link::write_plain_packet(&mut tcp, 0, &error.as_greeting()).await;
-            return None;
+            return Err(LoginError::Refused { code: error.code() });
         }
     };
     link::write_plain_packet(&mut tcp, 0, &greeting)
         .await
-        .ok()?;
+        .map_err(LoginError::Disconnected)?;
     let (mut client, response, tls) = match in_time(open_link(proxy, tcp)).await {
         Ok(opened) => opened,
-        Err(error) => {
-            // A TCP health check just disconnects.
+        Err(error)
             if matches!(
                 error.kind(),
                 io::ErrorKind::InvalidData | io::ErrorKind::TimedOut
-            ) {
-                proxy.metrics.count_login(LoginResult::Failed);
-                tracing::debug!(%error, "a client's handshake failed");
-            }
-            return None;
+            ) =>
+        {
+            proxy.metrics.count_login(LoginResult::Failed);
+            return Err(LoginError::Handshake(error));
         }
+        Err(error) => return Err(LoginError::Disconnected(error)),
     };
     let login = match Request::parse(&response) {
         Ok(_) if handshake::requires_compression(&response) => {
@@ -100,8 +130,8 @@ pub(crate) async fn accept(proxy: &Proxy, mut tcp: TcpStream) -> Option<(Link, L
         }
         Err(error) => Err(bad_handshake(error)),
     };
-    let login = conclude(proxy, &mut client, login).await;
-    Some((client, login?))
+    let login = conclude(proxy, &mut client, login).await?;
+    Ok((client, login))
 }
 
 /// Handles the payload of `COM_CHANGE_USER` with a new connection to mysqld.
@@ -110,7 +140,7 @@ pub(crate) async fn change_user(
     client: &mut Link,
     previous: &Credentials,
     payload: &[u8],
-) -> Option<Login> {
+) -> Result<Login, LoginError> {
     let login = match previous.request.change_user(payload) {
         Ok((request, scramble)) => {
             let credentials = Credentials {
@@ -147,13 +177,18 @@ type Refusal = (LoginResult, ErrorPacket);
 type Verdict = Result<(Login, Vec<u8>), Refusal>;
 
 /// Counts the login, and tells the client the verdict.
-async fn conclude(proxy: &Proxy, client: &mut Link, verdict: Verdict) -> Option<Login> {
+async fn conclude(proxy: &Proxy, client: &mut Link, verdict: Verdict) -> Result<Login, LoginError> {
     let (result, packet, login) = match verdict {
-        Ok((login, ok)) => (LoginResult::Accepted, ok, Some(login)),
-        Err((result, error)) => (result, error.0, None),
+        Ok((login, ok)) => (LoginResult::Accepted, ok, Ok(login)),
+        Err((result, error)) => {
+            let code = error.code();
+            (result, error.0, Err(LoginError::Refused { code }))
+        }
     };
     proxy.metrics.count_login(result);
-    in_time(client.write_packet(&packet)).await.ok()?;
+    in_time(client.write_packet(&packet))
+        .await
+        .map_err(LoginError::Reply)?;
     login
 }
 
@@ -311,6 +346,11 @@ fn judge<T>(result: Option<Result<T, BackendError>>) -> Result<T, Refusal> {
             Err((LoginResult::NoPrimary, unavailable(message)))
         }
     }
+}
+
+fn new_session_id() -> io::Result<u32> {
+    let random = getrandom::u32().map_err(io::Error::other)?;
+    Ok(SESSION_IDS.start + random % (SESSION_IDS.end - SESSION_IDS.start))
 }
 
 /// Printable, because some clients treat it as a string.

@@ -12,7 +12,7 @@ use tokio::{
 };
 use wire::proxy::Stage;
 
-use super::snapshot::Snapshot;
+use super::snapshot::{Saved, Snapshot};
 use super::{End, Session, sleep_until_some};
 use crate::backend::{Backend, BackendError, Credentials};
 use crate::cause::Cause;
@@ -65,9 +65,6 @@ impl Stop {
     }
 }
 
-/// The error says why the session cannot move. It can still resume on its connection.
-type Saved = Result<Snapshot, Cause>;
-
 /// What has become of a stopped session's connection to mysqld.
 #[derive(PartialEq, Eq)]
 enum Connection {
@@ -92,7 +89,10 @@ impl<'a> Session<'a> {
         self.active = None;
         let connection = self.wait_on_connection(stop, &saved).await?;
         if connection == Connection::Released || !Box::pin(self.resume()).await? {
-            self.move_to_primary(stop.primary(), &saved?).await?;
+            match saved {
+                Saved::Movable(snapshot) => self.move_to_primary(stop.primary(), &snapshot).await?,
+                Saved::Pinned(cause) => return Err(cause.into()),
+            }
         }
         self.state.disturbed(self.backend.status);
         if let Some(since) = self.waiting_since.take() {
@@ -139,7 +139,7 @@ impl<'a> Session<'a> {
     /// Returns `None` if the session has not been touched and should not stop yet.
     async fn save(&mut self, stop: &Stop) -> Result<Option<Saved>, End> {
         if let Some(cause) = self.state.own_obstacle() {
-            return Ok(Some(Err(cause)));
+            return Ok(Some(Saved::Pinned(cause)));
         }
         let (proxy, primary) = (self.proxy, stop.primary());
         let is_awaited = matches!(stop, Stop::Idle(it) if self.idle_since <= it.started);
@@ -174,7 +174,7 @@ impl<'a> Session<'a> {
         }
         let Some(inspection) = inspection else {
             if matches!(stop, Stop::Held(_)) {
-                return Ok(Some(Err(Cause::UnknownState)));
+                return Ok(Some(Saved::Pinned(Cause::UnknownState)));
             }
             // Try again after another idle time, or in the hold.
             self.idle_since = Instant::now();
@@ -182,7 +182,7 @@ impl<'a> Session<'a> {
         };
         self.state.reconcile(&inspection);
         if let Some(cause) = self.state.obstacle(&inspection) {
-            return Ok(Some(Err(cause)));
+            return Ok(Some(Saved::Pinned(cause)));
         }
         // A connection that is being closed loses its state during an inspection. This one was not,
         // if it still answers afterwards.
@@ -192,7 +192,7 @@ impl<'a> Session<'a> {
             tracing::warn!(%error, "failed to save the state of a session");
             match error {
                 BackendError::Server(_) | BackendError::Agent(_) => {
-                    Ok(Some(Err(Cause::UnknownState)))
+                    Ok(Some(Saved::Pinned(Cause::UnknownState)))
                 }
                 // The connection may be in the middle of a response.
                 BackendError::Io(_) | BackendError::Malformed(_) => Err(Cause::UnknownState.into()),
@@ -205,7 +205,7 @@ impl<'a> Session<'a> {
         let proxy = self.proxy;
         let is_idle = matches!(stop, Stop::Idle(_));
         let unreleased = || Counted::new(&proxy.route.counts.unreleased);
-        let mut unreleased = (is_idle && saved.is_ok()).then(unreleased);
+        let mut unreleased = (is_idle && matches!(saved, Saved::Movable(_))).then(unreleased);
         let mut changes = proxy.route.view.subscribe();
         loop {
             let view = changes.borrow_and_update().clone();

@@ -20,7 +20,7 @@ use crate::backend::{Backend, Credentials};
 use crate::cause::Cause;
 use crate::forecast::Member;
 use crate::link::Link;
-use crate::login::{self, Login};
+use crate::login::{self, Login, LoginError};
 use crate::metrics::Counted;
 use crate::protocol::command::{BUFFERED_MAX, Command, Kind};
 use crate::protocol::{ErrorPacket, HEADER};
@@ -87,8 +87,9 @@ struct Session<'a> {
 
 pub(crate) async fn serve(proxy: &Proxy, tcp: TcpStream, peer: SocketAddr) {
     // Rare steps are boxed, so that they take no memory in an idle session.
-    let Some((client, login)) = Box::pin(login::accept(proxy, tcp)).await else {
-        return;
+    let (client, login) = match Box::pin(login::accept(proxy, tcp)).await {
+        Ok(accepted) => accepted,
+        Err(error) => return error.log(),
     };
     let counted = Counted::new(&proxy.metrics.sessions);
     let mut session = Session::new(proxy, client, login);
@@ -360,7 +361,10 @@ impl<'a> Session<'a> {
         Box::pin(self.backend.quit()).await;
         drop((self.active.take(), self.place.take(), self.open.take()));
         let login = login::change_user(self.proxy, &mut self.client, &self.credentials, &payload);
-        let login = login.await.ok_or(End::ClientLeft)?;
+        let login = login
+            .await
+            .inspect_err(LoginError::log)
+            .or(Err(End::ClientLeft))?;
         self.state =
             State::new(login.backend.status).with_schema(&login.credentials.request.schema);
         self.member = self.proxy.roster.join(&login.credentials.request.user);

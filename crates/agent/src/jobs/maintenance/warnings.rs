@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use wire::MESSAGE_BYTES_MAX;
+use wire::system_databases::SYSTEM_DATABASES_SQL;
 
 use crate::sql::definition_changes::DefinitionChanges;
 use crate::sql::session::{Session, SqlError, column_texts};
@@ -25,9 +26,8 @@ const FAILURES_BEFORE_WARNING: u32 = 3;
 
 /// These columns come from the data dictionary. Statistics such as `table_rows` would open each
 /// table, and opening a MEMORY table after a restart writes to the binlog.
-const USER_TABLES_QUERY: &str = "SELECT CONCAT(table_schema, '.', table_name) AS name \
-     FROM information_schema.tables WHERE table_type='BASE TABLE' \
-     AND table_schema NOT IN ('mysql', 'sys', 'performance_schema')";
+const TABLES_QUERY: &str = "SELECT CONCAT(table_schema, '.', table_name) AS name \
+     FROM information_schema.tables WHERE table_type='BASE TABLE'";
 /// `PRI` also marks a unique key on NOT NULL columns, which serves the applier equally well.
 const KEYED_TABLES_QUERY: &str = "SELECT CONCAT(table_schema, '.', table_name) \
      FROM information_schema.columns WHERE column_key='PRI'";
@@ -123,10 +123,11 @@ async fn scan_tables(
     if !definitions.take(session).await? {
         return Ok(());
     }
+    let user_tables = format!("{TABLES_QUERY} AND table_schema NOT IN {SYSTEM_DATABASES_SQL}");
     for (reason, query, problem, advice) in [
         (
             "MemoryTables",
-            format!("{USER_TABLES_QUERY} AND engine='MEMORY'"),
+            format!("{user_tables} AND engine='MEMORY'"),
             "Tables use the MEMORY engine",
             "Their rows are lost when an instance restarts, and can differ between instances. \
              Copy the rows into new InnoDB tables; ALTER TABLE would preserve the differences.",
@@ -142,7 +143,7 @@ async fn scan_tables(
         (
             "TablesWithoutPrimaryKey",
             // NOT IN would read all columns of a database once for each of its tables.
-            format!("{USER_TABLES_QUERY} EXCEPT {KEYED_TABLES_QUERY}"),
+            format!("{user_tables} EXCEPT {KEYED_TABLES_QUERY}"),
             "Tables have no primary key",
             MISSING_KEY_ADVICE,
         ),

@@ -4,8 +4,9 @@ mod next_transaction;
 mod pipeline;
 mod user_variables;
 
-use std::{collections::BTreeSet, fmt::Write};
+use std::collections::BTreeSet;
 
+use data_encoding::HEXLOWER;
 use serde_json::Value;
 use tokio::sync::SemaphorePermit;
 use wire::session::{Inspection, Presence};
@@ -121,6 +122,14 @@ fn query<'a>(names: impl Iterator<Item = &'a str>) -> String {
     format!("SELECT {FACTS}, CAST(JSON_ARRAY(@@session.{list}) AS BINARY) AS v, {TIMESTAMP}")
 }
 
+/// The result of saving a session.
+pub(super) enum Saved {
+    /// The session can be rebuilt on another connection.
+    Movable(Box<Snapshot>),
+    /// The session cannot move, but it can still resume on its connection.
+    Pinned(Cause),
+}
+
 impl Snapshot {
     /// Takes the reply to [`query`].
     fn parse(reply: pipeline::Reply) -> Result<Self, Malformed> {
@@ -154,9 +163,9 @@ impl Snapshot {
         state: &State,
         mut inspection: Inspection,
         mut turn: Option<SemaphorePermit<'_>>,
-    ) -> Result<Result<Self, Cause>, BackendError> {
+    ) -> Result<Saved, BackendError> {
         if let Some(cause) = state.obstacle(&inspection) {
-            return Ok(Err(cause));
+            return Ok(Saved::Pinned(cause));
         }
         let (names, connection_id) = (primary.variables().await?, backend.connection_id);
         // The second statement also clears the warnings about deprecated variables.
@@ -166,7 +175,7 @@ impl Snapshot {
         snapshot.has_fixed_timestamp = later == snapshot.timestamp;
         let facts = &snapshot.facts;
         if facts.insert_id != 0 || facts.sql_auto_is_null != 0 || facts.gtid_next != "AUTOMATIC" {
-            return Ok(Err(Cause::OtherState));
+            return Ok(Saved::Pinned(Cause::OtherState));
         }
         // The statements above use no table, so they have left a `SET TRANSACTION` unused.
         if state.may_have_set_transaction() {
@@ -185,15 +194,15 @@ impl Snapshot {
             set.map_err(|_| invalid("failed to repeat SET TRANSACTION"))?;
         }
         if let Some(cause) = obstacle? {
-            return Ok(Err(cause));
+            return Ok(Saved::Pinned(cause));
         }
         if Self::first_names(state) == VariableNames::Skip {
             drop(turn);
             let Some(listed) = primary.inspect(connection_id, VariableNames::List).await else {
-                return Ok(Err(Cause::UnknownState));
+                return Ok(Saved::Pinned(Cause::UnknownState));
             };
             if let Some(cause) = state.obstacle(&listed) {
-                return Ok(Err(cause));
+                return Ok(Saved::Pinned(cause));
             }
             // A connection that was being closed would have shown no variables.
             backend.ping().await?;
@@ -202,10 +211,10 @@ impl Snapshot {
         // This uses no table either.
         let read = UserVariables::read(backend, &inspection.user_variables, facts.settings());
         let Some(user_variables) = read.await? else {
-            return Ok(Err(Cause::UserVariables));
+            return Ok(Saved::Pinned(Cause::UserVariables));
         };
         snapshot.user_variables = user_variables;
-        Ok(Ok(snapshot))
+        Ok(Saved::Movable(Box::new(snapshot)))
     }
 
     /// Restores what must precede the prepared statements. `old` and `new` are the system variables
@@ -315,17 +324,12 @@ fn invalid(message: &'static str) -> BackendError {
 }
 
 /// Strings are written in hexadecimal, which means the same under every `sql_mode`.
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut digits, byte| {
-        // Writing to a String cannot fail.
-        let _ = write!(digits, "{byte:02x}");
-        digits
-    })
-}
-
 fn assignment((name, value): &(&str, Value)) -> String {
     match value.as_str() {
-        Some(text) => format!("@@session.{name}=_utf8mb4 X'{}'", hex(text.as_bytes())),
+        Some(text) => format!(
+            "@@session.{name}=_utf8mb4 X'{}'",
+            HEXLOWER.encode(text.as_bytes())
+        ),
         None => format!("@@session.{name}={value}"),
     }
 }

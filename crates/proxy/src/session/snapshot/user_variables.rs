@@ -1,10 +1,11 @@
 //! Copies user variables with their types, collations and values. Nothing here is `Debug`, because
 //! values must not reach a log.
 
+use data_encoding::HEXLOWER;
 use mysql_common::constants::ColumnType;
 
+use super::invalid;
 use super::pipeline::{self, Column};
-use super::{hex, invalid};
 use crate::backend::{Backend, BackendError};
 
 /// The total length of a session's values. With the collations, the row fits the limit of
@@ -71,7 +72,8 @@ impl Type {
             Self::String => {
                 let collation = str::from_utf8(collation).ok()?;
                 let character_set = collation.split('_').next()?;
-                let digits = hex(value.unwrap_or_default());
+                // Hexadecimal means the same under every `sql_mode`.
+                let digits = HEXLOWER.encode(value.unwrap_or_default());
                 format!("_{character_set} X'{digits}' COLLATE `{collation}`")
             }
         };

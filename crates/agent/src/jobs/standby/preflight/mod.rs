@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gtid::GtidSet;
 use wire::{
     source::{SeedMethod, SourceConfig},
+    system_databases::SYSTEM_DATABASES,
     variables::parse_size,
 };
 
@@ -433,7 +434,7 @@ fn hidden_database(grant: &str) -> Option<String> {
     let (list, rest) = grant.strip_prefix("REVOKE ")?.split_once(" ON `")?;
     let (database, _) = rest.split_once("`.* FROM ")?;
     let is_needed = |it: &str| it == "SELECT" || DUMP_PRIVILEGES.contains(&it);
-    let is_system = ["mysql", "sys", "performance_schema"].contains(&database);
+    let is_system = SYSTEM_DATABASES.contains(&database);
     (list.split(", ").any(is_needed) && !is_system).then(|| database.replace("``", "`"))
 }
 

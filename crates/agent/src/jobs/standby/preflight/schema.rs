@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use wire::source::SeedMethod;
+use wire::system_databases::SYSTEM_DATABASES_SQL;
 
 use super::SourceFacts;
 use super::report::{Finding, Report};
@@ -11,8 +12,6 @@ use crate::sql::catalog::Catalog;
 use crate::sql::session::SqlError;
 use crate::sql::{quote, upgrade_check};
 
-const USER_TABLES: &str = "FROM information_schema.tables WHERE table_type='BASE TABLE' \
-     AND table_schema NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema')";
 /// The errors of `SHOW CREATE TABLE` for a dropped database or table, and for a missing privilege.
 const UNREADABLE: [u16; 4] = [1049, 1146, 1044, 1142];
 /// MySQL's own systems are 0 and those of EPSG.
@@ -29,6 +28,13 @@ const FLOAT_COUNTERS_QUERY: &str = "SELECT CONCAT(table_schema, '.', table_name)
      FROM information_schema.columns \
      WHERE data_type IN ('float', 'double') AND extra LIKE '%auto_increment%'";
 const RESERVED_SINCE_8_0: [&str; 5] = ["intersect", "manual", "parallel", "qualify", "tablesample"];
+
+fn from_user_tables() -> String {
+    format!(
+        "FROM information_schema.tables WHERE table_type='BASE TABLE' \
+         AND table_schema NOT IN {SYSTEM_DATABASES_SQL}"
+    )
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Defect {
@@ -151,7 +157,10 @@ pub(super) async fn query_bytes(source: &mut impl Catalog) -> Result<u64, SqlErr
         .into_iter()
         .map(|[database, table, bytes]| ([database, table], bytes))
         .collect();
-    let query = format!("SELECT table_schema, table_name {USER_TABLES} AND engine='InnoDB'");
+    let query = format!(
+        "SELECT table_schema, table_name {} AND engine='InnoDB'",
+        from_user_tables()
+    );
     let mut total = 0;
     for name in source.texts(&query).await? {
         let bytes = match sizes.remove(&name) {
@@ -206,7 +215,8 @@ impl Defects {
         missing: &Missing,
     ) -> Result<(), SqlError> {
         let query = format!(
-            "SELECT table_schema, table_name, engine {USER_TABLES} AND (engine<>'InnoDB' OR {})",
+            "SELECT table_schema, table_name, engine {} AND (engine<>'InnoDB' OR {})",
+            from_user_tables(),
             may_have_defect(facts, missing)
         );
         for [database, table, engine] in source.texts(&query).await? {
@@ -276,9 +286,9 @@ pub(super) async fn check(
     {
         let query = format!(
             "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.columns \
-             WHERE {} AND (table_schema, table_name) IN (SELECT table_schema, table_name \
-             {USER_TABLES})",
-            copy::HAS_UNCLEAR_MEMBERS
+             WHERE {} AND (table_schema, table_name) IN (SELECT table_schema, table_name {})",
+            copy::HAS_UNCLEAR_MEMBERS,
+            from_user_tables()
         );
         defects.add(Defect::UnclearMembers, source.names(&query).await?);
     }

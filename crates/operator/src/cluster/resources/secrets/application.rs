@@ -8,6 +8,7 @@ use kube::{Api, Client, ResourceExt};
 use manifests::{AppCredentials, FieldManager, ValidatedCluster, app_secret, names};
 use serde_json::json;
 use wire::layout;
+use wire::system_databases::SYSTEM_DATABASES;
 
 use super::{check_ownership, create_or_get, fetch_secret, user_provided};
 use crate::cluster::resources::apply::repair::{SecretData, repair_secret};
@@ -26,7 +27,6 @@ const MAX_USER_LENGTH: usize = 32;
 const MAX_DATABASE_LENGTH: usize = 64;
 /// A generous limit that keeps account management statements bounded.
 const MAX_PASSWORD_LENGTH: usize = 256;
-const SYSTEM_DATABASES: [&str; 4] = ["mysql", "sys", "information_schema", "performance_schema"];
 /// Accounts reserved by MySQL and Katazuke (docs/internals/clustering.md, section 14).
 const RESERVED_ACCOUNTS: [&str; 5] = [
     "root",
