@@ -1,7 +1,7 @@
 //! CEL validation rules for `spec.backup`, `spec.restore` and MySQLBackup.
 
 use crate::formats::{duration, quantity, schedule, time};
-use crate::rules::{CelRule, SizeLimit, resource_rules, rule};
+use crate::rules::{CelRule, SizeLimit, rule};
 
 /// Additional size limits for MySQLCluster.
 pub(crate) const CLUSTER_SIZE_LIMITS: &[SizeLimit] = &[
@@ -107,18 +107,8 @@ macro_rules! store_rules {
 /// Returns the additional rules for MySQLCluster.
 pub(crate) fn for_cluster() -> Vec<CelRule> {
     let mut rules = Vec::from(store_rules!("spec.backup.store"));
-    rules.extend(schedule::rules("spec.backup.schedule"));
+    rules.extend(schedule::lenient_rules("spec.backup.schedule"));
     rules.extend(backup_rules());
-    rules.extend(resource_rules([
-        "spec.backup.resources",
-        "spec.backup.resources.requests",
-        "spec.backup.resources.limits",
-    ]));
-    rules.extend(resource_rules([
-        "spec.backup.archiverResources",
-        "spec.backup.archiverResources.requests",
-        "spec.backup.archiverResources.limits",
-    ]));
     rules.extend(store_rules!("spec.restore.store"));
     rules.extend(restore_target_rules());
     rules.extend(time::rules("spec.restore.time"));
@@ -153,7 +143,7 @@ fn backup_rules() -> [CelRule; 7] {
         ),
         duration::rule("spec.backup.verifyEvery", "7d, or 0 for every backup"),
         quantity::size_rule("spec.backup.scratch.size"),
-        quantity::size_rule("spec.backup.afterLogSize"),
+        quantity::size_with_unit_rule("spec.backup.afterLogSize"),
         rule(
             "spec.backup",
             "!has(self.requirePredecessor) || !self.requirePredecessor || !has(self.restorePredecessor) || self.restorePredecessor",

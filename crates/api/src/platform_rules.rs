@@ -1,6 +1,5 @@
 //! CEL rules for additional containers and volumes, Service exposure and server certificates.
 
-use crate::formats::quantity;
 use crate::rules::{CelRule, rule};
 
 pub(crate) fn all() -> impl Iterator<Item = CelRule> {
@@ -20,19 +19,7 @@ pub(crate) fn all() -> impl Iterator<Item = CelRule> {
         .into_iter()
         .chain(services.into_iter().flat_map(service_rules))
         .chain(tls_rules())
-        .chain(AMOUNTS.into_iter().flat_map(quantity::amount_rules))
-        .chain([quantity::size_limit_rule(
-            "spec.podTemplate.volumes.*.emptyDir.sizeLimit",
-        )])
 }
-
-const AMOUNTS: [&str; 5] = [
-    "spec.podTemplate.sidecars.*.resources.requests",
-    "spec.podTemplate.sidecars.*.resources.limits",
-    "spec.podTemplate.initContainers.*.resources.requests",
-    "spec.podTemplate.initContainers.*.resources.limits",
-    "spec.podTemplate.volumes.*.ephemeral.volumeClaimTemplate.spec.resources.requests",
-];
 
 fn pod_rules() -> [CelRule; 5] {
     let container = |path| {

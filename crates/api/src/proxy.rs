@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::network::ServiceTemplate;
 use crate::platform_rules::service_rules;
-use crate::rules::{CelRule, SizeLimit, metadata_rules, resource_rules, rule};
+use crate::rules::{CelRule, SizeLimit, metadata_rules, rule};
 use crate::spec::ContainerResources;
 
 /// Proxies that keep client sessions open through a switchover.
@@ -76,11 +76,6 @@ pub(crate) fn rules() -> Vec<CelRule> {
              each object, and * in place of a space, dot, comma or % in a name",
         ),
     ];
-    rules.extend(resource_rules([
-        "spec.proxy.resources",
-        "spec.proxy.resources.requests",
-        "spec.proxy.resources.limits",
-    ]));
     rules.extend(metadata_rules(
         "spec.proxy.service.labels",
         "spec.proxy.service.annotations",

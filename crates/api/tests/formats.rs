@@ -149,13 +149,17 @@ fn schedule_rules_agree_with_the_parser() {
     ]);
     let macros = "@hourly|@daily|@midnight|@weekly|@monthly|@yearly|@annually| @DAILY |@reboot|@every 1h|@daily 3|daily|";
     texts.extend(macros.split('|').map(str::to_owned));
-    assert_agreement(SCHEDULE, &texts, |text| {
+    assert_agreement("gamedays.schedule", &texts, |text| {
         CronSchedule::parse(text, "UTC").is_ok()
     });
     assert_eq!(
         current("gamedays.schedule")["x-kubernetes-validations"],
-        current(SCHEDULE)["x-kubernetes-validations"]
+        current("mysqlclusters.maintenanceWindow.schedule")["x-kubernetes-validations"]
     );
+    let was_admitted = admits(&released(SCHEDULE));
+    assert_agreement(SCHEDULE, &texts, |text| {
+        was_admitted(text) || CronSchedule::parse(text, "UTC").is_ok()
+    });
 }
 
 #[test]
@@ -213,6 +217,6 @@ fn baseline_values_are_still_admitted() {
         "mysqlclusters.storage.size",
         "mysqlclusters.backup.scratch.size",
     ] {
-        assert_admitted(path, &owned("1Mi|20G|0.5Ti|6e9|21474836480"));
+        assert_admitted(path, &owned("20|100m|1Mi|20G|0.5Ti|6e9|21474836480"));
     }
 }

@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
 
-mod settings_policy;
+mod admission;
 mod table;
 
 use api::MySQLCluster;
@@ -21,8 +21,8 @@ fn schema() -> Value {
 #[test]
 fn validation_matches_case_headers() {
     table::assert_cases(&schema(), &cases(), |case| {
-        let mut documents = case.documents.iter().rev();
-        settings_policy::denial(documents.next().unwrap(), documents.next())
+        let mut documents = case.documents.iter().rev().map(without_nulls);
+        admission::denial(&documents.next().unwrap(), documents.next().as_ref())
     });
 }
 
@@ -47,7 +47,7 @@ fn policy_names_every_managed_and_removed_setting() {
     let (keys, mut expected): (Vec<_>, Vec<_>) = managed.chain(removed).unzip();
     let config: Value = keys.into_iter().map(|key| (key, 7)).collect();
     let cluster = json!({"spec": {"image": "mysql:9.7", "config": config}});
-    let denial = settings_policy::denial(&cluster, None).unwrap();
+    let denial = admission::denial(&cluster, None).unwrap();
     let mut actual: Vec<_> = denial
         .trim_start_matches("spec.config: ")
         .split("; ")
@@ -59,10 +59,11 @@ fn policy_names_every_managed_and_removed_setting() {
 
 #[test]
 fn policy_allows_other_updates_to_a_resource_admitted_earlier() {
-    let old = json!({"spec": {"image": "mysql:9.7", "config": {"query_cache_size": "0"}}});
+    let mut old = json!({"spec": {"image": "mysql:9.7", "config": {"query_cache_size": "0"}}});
+    old["spec"]["resources"] = json!({"limits": {"memory": "2GB"}});
     let mut new = old.clone();
     new["spec"]["replicas"] = 5.into();
-    assert_eq!(settings_policy::denial(&new, Some(&old)), None);
+    assert_eq!(admission::denial(&new, Some(&old)), None);
 }
 
 /// Includes invalid specs, which an older version may have admitted.

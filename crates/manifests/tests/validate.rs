@@ -26,10 +26,10 @@ fn validation_errors(cluster: &MySQLCluster) -> Vec<String> {
     }
 }
 
-/// Cases that only the CRD rejects. The API server would reject invalid quantities, labels and
+/// Cases that only admission rejects. The API server would reject invalid quantities, labels and
 /// Services later anyway, and transition rules need the previous resource. Every CRD that has the
 /// source's load limits, the comparison or the proxy's harmless objects also has their rules.
-const CRD_ONLY: [&str; 16] = [
+const CRD_ONLY: [&str; 18] = [
     "backup-archive-every-milliseconds",
     "comparison-",
     "exposure-",
@@ -40,19 +40,13 @@ const CRD_ONLY: [&str; 16] = [
     "proxy-harmless-object-",
     "replica-service-annotation-not-one",
     "resources-",
+    "sidecar-memory-",
     "storage-class-",
     "adopt-later",
     "source-later",
     "source-rate-",
     "source-removed-",
     "source-too-many-",
-];
-
-/// Sizes that a running cluster may have stored. They get a warning.
-const SMALL_SIZES: [&str; 4] = [
-    "backup-memory-",
-    "sidecar-memory-",
-    "storage-without-unit",
     "volume-size-limit-",
 ];
 
@@ -96,16 +90,18 @@ fn rejects_same_specs_as_crd() {
         }
         let mut cluster: MySQLCluster = serde_yaml_ng::from_value(value).unwrap();
         cluster.metadata.uid = Some("u".into());
-        let exempt = CRD_ONLY
-            .iter()
-            .chain(&SMALL_SIZES)
-            .chain(&CHECKED_BY_BACKUPS);
+        let exempt = CRD_ONLY.iter().chain(&CHECKED_BY_BACKUPS);
         // The operator checks the window itself.
         let mut exempt = exempt.chain(&["maintenance-window-"]);
         let expected =
             text.contains("# refused:") && !exempt.any(|beginning| file.starts_with(beginning));
         let errors = validation_errors(&cluster);
         assert_eq!(!errors.is_empty(), expected, "{file}: {errors:?}");
+        if let Some(reason) = text.lines().find_map(|it| it.strip_prefix("# warning: ")) {
+            let resolved = resolve_config(&validate(&cluster).unwrap(), None).unwrap();
+            let reasons: Vec<_> = resolved.warnings.iter().map(|it| &it.reason).collect();
+            assert_eq!(reasons, [reason], "{file}");
+        }
         refused += i32::from(expected);
         accepted += i32::from(!expected);
     }

@@ -3,7 +3,7 @@
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::JSONSchemaProps;
 
-use super::visit_schemas;
+use super::{schema_at, visit_schemas};
 
 struct DefaultLimits {
     characters: i64,
@@ -21,11 +21,26 @@ const STATUS_LIMITS: DefaultLimits = DefaultLimits {
     entries: 65_536,
 };
 
+/// 0.1.0 did not bound these fields, and a node affinity can list thousands of nodes.
+const LONG_LISTS: [&str; 4] = [
+    "spec.podTemplate.affinity",
+    "spec.podTemplate.imagePullSecrets",
+    "spec.podTemplate.tolerations",
+    "spec.podTemplate.topologySpreadConstraints",
+];
+
+const LONG_LIST_LIMITS: DefaultLimits = DefaultLimits {
+    entries: 65_536,
+    ..SPEC_LIMITS
+};
+
 /// Adds the bounds that `spec` and `status` lack. Must run while the schema still has its unsigned
 /// formats. Kubernetes does not allow bounds on `metadata`.
 pub(super) fn add_default_bounds(root: &mut JSONSchemaProps) {
-    for (name, limits) in [("spec", SPEC_LIMITS), ("status", STATUS_LIMITS)] {
-        if let Some(schema) = root.properties.as_mut().and_then(|all| all.get_mut(name)) {
+    let long_lists = LONG_LISTS.map(|path| (path, LONG_LIST_LIMITS));
+    let others = [("spec", SPEC_LIMITS), ("status", STATUS_LIMITS)];
+    for (path, limits) in long_lists.into_iter().chain(others) {
+        if let Some(schema) = schema_at(root, path) {
             visit_schemas(schema, &|schema| add_bounds(schema, &limits));
         }
     }

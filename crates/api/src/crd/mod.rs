@@ -334,6 +334,17 @@ mod tests {
         }
     }
 
+    /// Before Kubernetes 1.34, such a rule exceeds the cost limit, and the CRD is refused.
+    #[test]
+    fn no_rule_reads_a_map_or_list_of_quantities() {
+        for (_, rules, _) in schemas_with_rules() {
+            for rule in rules.iter().filter(|rule| rule.cel.contains("string(")) {
+                let is_repeated = rule.path.contains('*') || rule.cel.contains(".all(");
+                assert!(!is_repeated, "{}: {}", rule.path, rule.cel);
+            }
+        }
+    }
+
     /// `kubectl apply` stores the whole object in an annotation, unless it applies server-side.
     #[test]
     fn crd_fits_in_the_last_applied_annotation() {

@@ -63,6 +63,27 @@ pub(crate) fn rules(path: &'static str) -> [CelRule; 4] {
     ]
 }
 
+/// Also admits any five fields as the first value, as 0.1.1 did. A cluster with an invalid backup
+/// schedule runs and has manual backups, so its manifest must work in a restore. The operator reports
+/// `InvalidSchedule`. A change must be valid, so that a typo cannot stop scheduled backups.
+pub(crate) fn lenient_rules(path: &'static str) -> Vec<CelRule> {
+    let has_five_fields = r"self.matches(r'^\S+( +\S+){4}$')";
+    let mut lenient = Vec::new();
+    for CelRule { cel, message, .. } in rules(path) {
+        lenient.push(CelRule {
+            path,
+            cel: format!("{has_five_fields} || {cel}"),
+            message,
+        });
+    }
+    let [values, ..] = rules(path);
+    lenient.push(CelRule {
+        cel: format!("self == oldSelf || !{has_five_fields} || {}", values.cel),
+        ..values
+    });
+    lenient
+}
+
 pub(crate) fn time_zone_rule(path: &'static str) -> CelRule {
     rule(
         path,

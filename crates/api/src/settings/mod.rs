@@ -8,7 +8,7 @@ mod removed;
 mod value;
 
 pub use enforced::is_enforced_value;
-pub use policy::{SettingsPolicy, SettingsRule, settings_policy};
+pub use policy::settings_policy;
 pub use reference::render_settings_page;
 pub use removed::{REMOVED_SETTINGS, RemovedSetting, image_series, removed_setting};
 pub use value::SettingValue;

@@ -4,30 +4,9 @@
 use super::enforced::enforced_values;
 use super::removed::{IMAGE_9_7_PATTERN, REMOVED_SETTINGS};
 use super::value::NUMBER_LIMIT;
+use crate::admission::{AdmissionPolicy, AdmissionRule};
 use crate::managed_settings::{MANAGED_SETTINGS, PREFIXES, setting_stem};
 use serde_json::{Value, json};
-
-/// The expressions of a ValidatingAdmissionPolicy.
-#[derive(Clone, Debug)]
-pub struct SettingsPolicy {
-    /// Selects the requests to validate.
-    pub match_condition: &'static str,
-    /// Names and expressions. Each may use the preceding ones.
-    pub variables: Vec<(&'static str, String)>,
-    /// The API server reports the first rule that fails.
-    pub rules: Vec<SettingsRule>,
-}
-
-/// A validation of the [`SettingsPolicy`].
-#[derive(Clone, Debug)]
-pub struct SettingsRule {
-    /// True for valid settings.
-    pub expression: String,
-    /// Names the invalid settings.
-    pub message_expression: String,
-    /// Used if the evaluated message has a line break or exceeds 5 KiB.
-    pub message: String,
-}
 
 /// A resource that was admitted earlier stays editable and deletable. `dyn` hides the untyped map
 /// from the API server's type checker.
@@ -36,7 +15,7 @@ const SETTINGS_CHANGED: &str = "has(dyn(object.spec).config) && (oldObject == nu
     || oldObject.spec.image != object.spec.image)";
 
 /// Returns the policy. `manifests` repeats its checks, in case it is not installed.
-pub fn settings_policy() -> SettingsPolicy {
+pub fn settings_policy() -> AdmissionPolicy {
     let value = "variables.config[key]";
     let rules = vec![
         rule_for_each_key(
@@ -57,22 +36,22 @@ pub fn settings_policy() -> SettingsPolicy {
             &format!(r"!string({value}).matches(r'[\x00-\x08\x0a-\x1f\x7f]')"),
             "values must be a single line without control characters",
         ),
-        SettingsRule {
+        AdmissionRule {
             expression: "size(variables.errors) == 0".to_owned(),
             message_expression: "'spec.config: ' + variables.errors.join('; ')".to_owned(),
             message: "spec.config: remove the settings listed in docs/reference/mysql-settings.md"
                 .to_owned(),
         },
     ];
-    SettingsPolicy {
+    AdmissionPolicy {
         match_condition: SETTINGS_CHANGED,
         variables: variables(),
         rules,
     }
 }
 
-fn rule_for_each_key(is_valid: &str, message: &str) -> SettingsRule {
-    SettingsRule {
+fn rule_for_each_key(is_valid: &str, message: &str) -> AdmissionRule {
+    AdmissionRule {
         expression: format!("variables.keys.all(key, {is_valid})"),
         message_expression: format!(
             "\"spec.config: {message}; correct \" \

@@ -1,5 +1,5 @@
-# at: spec.backup.resources.limits
-# refused: memory and storage must be at least 1Mi
+# accepted
+# warning: SizeTooSmall
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

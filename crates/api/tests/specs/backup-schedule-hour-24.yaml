@@ -1,5 +1,4 @@
-# at: spec.backup.schedule
-# refused: must be a cron schedule
+# accepted
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,4 +1,4 @@
-# refused: must be a size of at least 1Mi
+# refused: must be a positive size
 # at: spec.backup.scratch.size
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster

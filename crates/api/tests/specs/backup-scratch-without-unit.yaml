@@ -1,5 +1,5 @@
-# at: spec.backup.scratch.size
-# refused: must be a size of at least 1Mi
+# accepted
+# warning: SizeTooSmall
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
-# at: spec.podTemplate.sidecars[0].resources.limits
-# refused: memory and storage must be at least 1Mi
+# at: spec.podTemplate.sidecars[proxy].resources.limits
+# refused: memory must be at least 1Mi
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

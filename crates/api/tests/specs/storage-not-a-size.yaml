@@ -1,5 +1,5 @@
 # at: spec.storage.size
-# refused: must be a size of at least 1Mi
+# refused: must be a positive size
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
-# at: spec.podTemplate.volumes[0].emptyDir.sizeLimit
-# refused: must be a size of at least 1Mi
+# at: spec.podTemplate.volumes[tmp].emptyDir.sizeLimit
+# refused: must be a size, such as 20Gi
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,6 +1,6 @@
 //! What is stored in the Kubernetes API: CRDs, owned objects, labels and annotations.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use api::MySQLCluster;
@@ -19,8 +19,6 @@ const INSTANCE: InstanceGeneration = InstanceGeneration {
 };
 const IMAGE: &str = "localhost/katazuke/katazuke:0.1.0";
 const SCHEMA: &str = "/spec/versions/0/schema/openAPIV3Schema";
-const STORAGE_CLASS_RULE: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/spec\
-    /properties/storage/x-kubernetes-validations/0/rule";
 const CONFIG_SCHEMA: &str =
     "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/config";
 
@@ -40,8 +38,9 @@ fn crds_match_baseline() {
         apply_widened_rules(&mut releases[0]);
         remove_widened_privilege_rules(&mut releases[0]);
         for mut released in releases {
+            remove_raised_limits(&mut released, &current);
             remove_format_rules(&mut released);
-            remove_immutable_restore_rule(&mut released);
+            remove_widened_transition_rules(&mut released);
             assert_eq!(compat::changes(&file, &released, &current), [""; 0]);
             let schema = |crd: &Value| crd.pointer(SCHEMA).unwrap().clone();
             assert_no_new_required_field(&file, &schema(&released), &schema(&current));
@@ -58,10 +57,6 @@ fn apply_widened_rules(released: &mut Value) {
             .as_object_mut()
             .unwrap()
             .remove("type");
-    }
-    // An added alternative still admits everything that the released rule did.
-    if let Some(Value::String(rule)) = released.pointer_mut(STORAGE_CLASS_RULE) {
-        rule.insert_str(0, "(has(self.replaceVolumes) && self.replaceVolumes) || ");
     }
 }
 
@@ -80,21 +75,106 @@ fn remove_widened_privilege_rules(released: &mut Value) {
     }
 }
 
-/// Its replacement has the same alternatives, and also admits a change until the data is restored.
-/// See the `restore-` cases in `crates/api/tests/specs`.
-fn remove_immutable_restore_rule(released: &mut Value) {
-    const RULE: &str =
-        "!has(self.restore) || (has(oldSelf.restore) && self.restore == oldSelf.restore)";
-    let path = format!("{SCHEMA}/properties/spec/x-kubernetes-validations");
-    if let Some(Value::Array(rules)) = released.pointer_mut(&path) {
-        rules.retain(|it| it["rule"] != RULE);
+/// Their replacements have the same alternatives, and also admit a change while the cluster has no
+/// data. See the `restore-` and `-before-start` cases in `crates/api/tests/specs`.
+fn remove_widened_transition_rules(released: &mut Value) {
+    for (object, marker) in [
+        ("", "oldSelf.spec.source"),
+        ("/properties/spec", "oldSelf.adopt"),
+        ("/properties/spec", "oldSelf.restore"),
+        ("/properties/spec", "has(oldSelf.source)"),
+        (
+            "/properties/spec/properties/storage",
+            "oldSelf.storageClassName",
+        ),
+    ] {
+        let path = format!("{SCHEMA}{object}/x-kubernetes-validations");
+        if let Some(Value::Array(rules)) = released.pointer_mut(&path) {
+            rules.retain(|it| !it["rule"].as_str().unwrap().contains(marker));
+        }
     }
 }
 
-/// Removes the released checks of durations, schedules, times and sizes. `baseline_values_are_still_admitted`
-/// in the `api` crate evaluates them instead.
+/// A higher limit admits everything that the released one did.
+fn remove_raised_limits(released: &mut Value, current: &Value) {
+    if let Value::Array(items) = released {
+        for (index, item) in items.iter_mut().enumerate() {
+            remove_raised_limits(item, &current[index]);
+        }
+    }
+    let Value::Object(fields) = released else {
+        return;
+    };
+    fields.retain(|key, value| {
+        let is_limit = ["maxItems", "maxLength", "maxProperties"].contains(&key.as_str());
+        !(is_limit && current[key].as_u64() > value.as_u64())
+    });
+    for (key, value) in fields {
+        remove_raised_limits(value, &current[key]);
+    }
+}
+
+/// A new rule on a released field can refuse a manifest that is needed for a restore. On Kubernetes
+/// 1.32 it also blocks the status writes of a stored resource, and therefore its failover. Before you
+/// list a field here, show in `baseline_values_are_still_admitted` that what ran is still admitted.
+#[test]
+fn baseline_fields_gain_no_rule() {
+    let releases: Vec<Value> = compat::load_each("crds/mysqlclusters.yaml");
+    let spec = |crd: &Value| crd.pointer(SCHEMA).unwrap()["properties"]["spec"].clone();
+    let current = spec(&json!(api::crd()));
+    let mut found = BTreeSet::new();
+    for released in &releases {
+        find_new_rules("spec", &spec(released), &current, &mut found);
+    }
+    assert_eq!(
+        Vec::from_iter(found),
+        [
+            "spec.backup.archiveEvery",
+            "spec.backup.keepFor",
+            "spec.backup.schedule",
+            "spec.backup.scratch.size",
+            "spec.backup.verifyEvery",
+            "spec.rebuild.keepArchiveFor",
+            "spec.rebuild.keepOldVolumeFor",
+            "spec.restore.cluster",
+            "spec.restore.time",
+            "spec.storage.size",
+        ]
+    );
+}
+
+/// Skips the rules of objects, which also check the fields that were added since.
+fn find_new_rules(path: &str, released: &Value, current: &Value, found: &mut BTreeSet<String>) {
+    let rules = |schema: &Value| -> BTreeSet<String> {
+        let rules = schema["x-kubernetes-validations"].as_array();
+        rules
+            .into_iter()
+            .flatten()
+            .map(|it| it["rule"].to_string())
+            .collect()
+    };
+    if current["properties"].is_null() && !rules(current).is_subset(&rules(released)) {
+        found.insert(path.to_owned());
+    }
+    for (name, field) in released["properties"].as_object().into_iter().flatten() {
+        find_new_rules(
+            &format!("{path}.{name}"),
+            field,
+            &current["properties"][name],
+            found,
+        );
+    }
+    for key in ["items", "additionalProperties"] {
+        if let Some(entry) = released.get(key) {
+            find_new_rules(&format!("{path}.*"), entry, &current[key], found);
+        }
+    }
+}
+
+/// Removes the released checks of durations, schedules, times and quantities. In the `api` crate,
+/// `baseline_values_are_still_admitted` and the cases in `tests/specs` evaluate them instead.
 fn remove_format_rules(released: &mut Value) {
-    const MARKERS: [&str; 8] = [
+    const MARKERS: [&str; 9] = [
         "[smhd]$",
         "[smh]$",
         "[sm]$",
@@ -102,7 +182,8 @@ fn remove_format_rules(released: &mut Value) {
         r"( +\S+){4}$",
         "^[0-9]{4}-",
         "^[a-z0-9-]+/[a-z0-9-]+",
-        "isGreaterThan(quantity('0'))",
+        "@hourly",
+        "isQuantity(",
     ];
     let has_marker = |rule: &Value| {
         let text = rule["rule"].as_str().unwrap();
@@ -119,6 +200,9 @@ fn remove_format_rules(released: &mut Value) {
         && rules.iter().any(has_marker)
     {
         rules.retain(|rule| is_object && !has_marker(rule));
+        if rules.is_empty() {
+            schema.remove("x-kubernetes-validations");
+        }
         if !is_object {
             schema.remove("type");
             schema.remove("maxLength");

@@ -64,9 +64,10 @@ pub fn resolve_config(
     if !errors.is_empty() {
         return Err(errors);
     }
+    warnings.extend(encryption::warning(&settings));
     plugins::merge_plugin_lists(&mut settings);
     warnings.extend(memory::warning(&settings, &cluster.resources));
-    warnings.extend(sizes::warning(cluster));
+    warnings.extend(sizes::warnings(cluster));
     Ok(ResolvedConfig { settings, warnings })
 }
 

@@ -1,52 +1,67 @@
-//! Warns about sizes with a missing or wrong unit, which the CRD refuses unless they are already
-//! stored. They are not rejected here, because the cluster may be running.
+//! Warns about sizes and CPU amounts with a missing or wrong unit. They are not rejected, because a
+//! cluster can run with them.
 
-use api::{BYTE_RESOURCES, ClusterWarning};
+use api::{CPUS_MAX, ClusterWarning};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::{Value, json};
 
 use crate::{ValidatedCluster, quantity};
 
-const MIB_IN_NANO_UNITS: i128 = 1_000_000_000 << 20;
+const NANO_UNITS: i128 = 1_000_000_000;
+const BYTE_RESOURCES: [&str; 3] = ["memory", "ephemeral-storage", "storage"];
 
-pub(super) fn warning(cluster: &ValidatedCluster) -> Option<ClusterWarning> {
+pub(super) fn warnings(cluster: &ValidatedCluster) -> Vec<ClusterWarning> {
     let template = &cluster.pod_template;
     let spec = json!({
         "storage": {"size": cluster.storage.size},
         "resources": cluster.resources,
         "backup": cluster.backup.as_ref().map(|backup| &backup.spec),
+        "proxy": cluster.proxy,
         "podTemplate": {
             "sidecars": template.sidecars,
             "initContainers": template.init_containers,
             "volumes": template.volumes,
         },
     });
-    let found = find_small_sizes("spec", &spec);
-    (!found.is_empty()).then(|| ClusterWarning {
+    let sizes = find_quantities("spec", &spec, is_small_size);
+    let sizes = (!sizes.is_empty()).then(|| ClusterWarning {
         reason: "SizeTooSmall".to_owned(),
         message: format!(
             "Sizes are less than 1Mi: {}. Kubernetes reads a number without a unit as bytes, and m \
              as thousandths of a byte. Use Mi or Gi.",
-            found.join(", ")
+            sizes.join(", ")
         ),
         instances: Vec::new(),
-    })
+    });
+    let cpus = find_quantities("spec", &spec, is_large_cpu);
+    let cpus = (!cpus.is_empty()).then(|| ClusterWarning {
+        reason: "CpuTooLarge".to_owned(),
+        message: format!(
+            "Amounts exceed {CPUS_MAX} CPUs: {}. Such a limit restricts nothing, and such a request \
+             fits no node. Write millicores with a lowercase m, such as 500m.",
+            cpus.join(", ")
+        ),
+        instances: Vec::new(),
+    });
+    sizes.into_iter().chain(cpus).collect()
 }
 
-fn find_small_sizes(path: &str, value: &Value) -> Vec<String> {
+/// Describes the quantities that `is_wrong` selects by their path and their value in nano units.
+fn find_quantities(path: &str, value: &Value, is_wrong: fn(&str, i128) -> bool) -> Vec<String> {
     match value {
         Value::Object(fields) => fields
             .iter()
-            .flat_map(|(name, field)| find_small_sizes(&format!("{path}.{name}"), field))
+            .flat_map(|(name, field)| find_quantities(&format!("{path}.{name}"), field, is_wrong))
             .collect(),
         Value::Array(items) => (0..)
             .zip(items)
-            .flat_map(|(index, item)| find_small_sizes(&format!("{path}[{index}]"), item))
+            .flat_map(|(index, item)| find_quantities(&format!("{path}[{index}]"), item, is_wrong))
             .collect(),
-        Value::String(text) if is_size_field(path) && is_small(text) => {
-            vec![format!("{path} is {text}")]
-        }
-        Value::String(_) | Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
+        Value::String(text) => match quantity::to_nano_units(&Quantity(text.clone())) {
+            Some(amount) if is_wrong(path, amount) => vec![format!("{path} is {text}")],
+            Some(_) | None => Vec::new(),
+        },
+        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
     }
 }
 
@@ -59,9 +74,13 @@ fn is_size_field(path: &str) -> bool {
     }
 }
 
-fn is_small(text: &str) -> bool {
-    let size = quantity::to_nano_units(&Quantity(text.to_owned()));
-    size.is_some_and(|size| size != 0 && size < MIB_IN_NANO_UNITS)
+fn is_small_size(path: &str, amount: i128) -> bool {
+    is_size_field(path) && amount != 0 && amount < NANO_UNITS << 20
+}
+
+fn is_large_cpu(path: &str, amount: i128) -> bool {
+    let is_cpu = path.ends_with(".requests.cpu") || path.ends_with(".limits.cpu");
+    is_cpu && amount > i128::from(CPUS_MAX) * NANO_UNITS
 }
 
 #[cfg(test)]
@@ -69,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stored_sizes_stay_valid_and_are_named() {
+    fn small_sizes_stay_valid_and_are_named() {
         let resource = json!({
             "metadata": {"name": "shop", "namespace": "db", "uid": "1"},
             "spec": {
@@ -83,7 +102,7 @@ mod tests {
             },
         });
         let cluster = crate::validate(&serde_json::from_value(resource).unwrap()).unwrap();
-        let message = warning(&cluster).unwrap().message;
+        let message = warnings(&cluster).remove(0).message;
         let (_, rest) = message.split_once(": ").unwrap();
         let mut named: Vec<_> = rest.split_once(". ").unwrap().0.split(", ").collect();
         named.sort_unstable();

@@ -1,4 +1,4 @@
-//! The ValidatingAdmissionPolicy that rejects invalid settings in `spec.config`.
+//! The ValidatingAdmissionPolicies that reject invalid mysqld settings, requests and limits.
 
 use super::protection::{PolicyWithBinding, bind_policy};
 use crate::pod::to_strings;
@@ -7,8 +7,14 @@ use k8s_openapi::api::admissionregistration::v1::{
     Validation, Variable,
 };
 
-pub(super) fn objects() -> PolicyWithBinding {
-    let policy = api::settings_policy();
+pub(super) fn objects() -> [PolicyWithBinding; 2] {
+    [
+        cluster_policy("katazuke-mysql-settings", api::settings_policy()),
+        cluster_policy("katazuke-mysql-resources", api::resources_policy()),
+    ]
+}
+
+fn cluster_policy(name: &str, policy: api::AdmissionPolicy) -> PolicyWithBinding {
     let clusters = NamedRuleWithOperations {
         api_groups: Some(to_strings([api::GROUP])),
         api_versions: Some(to_strings(["*"])),
@@ -43,5 +49,5 @@ pub(super) fn objects() -> PolicyWithBinding {
         validations: Some(validations.collect()),
         ..ValidatingAdmissionPolicySpec::default()
     };
-    bind_policy("katazuke-mysql-settings", spec)
+    bind_policy(name, spec)
 }

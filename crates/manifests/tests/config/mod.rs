@@ -182,7 +182,7 @@ fn rejects_a_server_without_threads() {
 }
 
 #[test]
-fn encryption_at_rest_is_refused_in_every_spelling() {
+fn log_encryption_is_refused_in_every_spelling() {
     let refused = |field: &str, what: &str| {
         [format!(
             "{field}: remove {what}: MySQL's data-at-rest encryption is not supported, because \
@@ -190,30 +190,47 @@ fn encryption_at_rest_is_refused_in_every_spelling() {
         )]
     };
     for (key, value) in [
-        ("default_table_encryption", "ON"),
-        ("loose-default-table-encryption", "1"),
+        ("innodb_redo_log_encrypt", "ON"),
+        ("loose-innodb-undo-log-encrypt", "1"),
         ("innodb_redo_log_encrypt", ""),
         ("innodb_undo_log_encrypt", "yes"),
         ("enable_innodb_redo_log_encrypt", "OFF"),
         ("skip_innodb_undo_log_encrypt", "0"),
-        ("loose_keyring_file_data", "/keys"),
     ] {
         let spec = format!("config: {{{key}: '{value}'}}");
         assert_eq!(resolve(&spec, ""), refused("spec.config", key));
         let file = format!("{key} = {value}");
         assert_eq!(resolve("", &file), refused("spec.configMapRef", key));
     }
-    assert_eq!(
-        resolve("components: [validate_password, keyring_file]", ""),
-        refused("spec.components", "component_keyring_file")
-    );
-    assert_eq!(
-        resolve("", "plugin-load = auth_socket.so;keyring_okv.so"),
-        refused("spec.configMapRef", "keyring_okv.so")
-    );
     for line in ["early-plugin-load = keyring_file.so", "binlog_encryption"] {
         assert!(resolve("", line)[0].ends_with("(use encrypted volumes)"));
     }
+}
+
+#[test]
+fn encryption_settings_that_used_to_run_get_a_warning() {
+    for (line, named) in [
+        ("loose_keyring_file_data = keys", "loose_keyring_file_data"),
+        (
+            "loose_innodb_temp_tablespace_encrypt = ON",
+            "loose_innodb_temp_tablespace_encrypt",
+        ),
+        (
+            "plugin_load_add = auth_socket.so;keyring_udf.so",
+            "keyring_udf.so",
+        ),
+        ("default_table_encryption = ON", "default_table_encryption"),
+    ] {
+        let warning = format!("mysqld encrypts no data despite {named}");
+        assert_eq!(resolve("", line), [line, &warning]);
+    }
+    assert_eq!(
+        resolve("components: [keyring_file]", ""),
+        [
+            "loose_katazuke_components = component_keyring_file",
+            "mysqld encrypts no data despite component_keyring_file",
+        ]
+    );
 }
 
 #[test]

@@ -61,14 +61,14 @@ async fn only_valid_config_triggers_rollout() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn table_encryption_is_refused_before_any_restart() {
+async fn redo_log_encryption_is_refused_before_any_restart() {
     let env = TestEnv::new(59, &[("shop", 2)]);
     let _process = start_healthy_cluster(&env, "shop", 2).await;
     env.advance(SETTLE_TIME).await;
     let pods = uids(&env, "pods");
     update_spec(
         &env,
-        &json!({"config": {"default_table_encryption": "ON"}, "components": ["keyring_file"]}),
+        &json!({"config": {"innodb_redo_log_encrypt": "ON"}, "components": ["keyring_file"]}),
     );
     env.wait_until("the spec is refused", WAIT_TIMEOUT, |env| {
         let reconciled = env.condition("shop", "Reconciled");

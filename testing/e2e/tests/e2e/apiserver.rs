@@ -64,10 +64,20 @@ fn validate_case(harness: &TestHarness, case: &ValidationCase) -> Result<(), Str
     // Applied, as an update by replacement would race with an operator.
     let apply = PatchParams::apply("e2e");
     for document in &case.before {
-        let document = Patch::Apply(document);
+        let applied = Patch::Apply(document);
         harness
-            .api_request("apply", resources.patch(&name, &apply, &document))
+            .api_request("apply", resources.patch(&name, &apply, &applied))
             .unwrap();
+        if let Some(status) = document.data.get("status") {
+            let status = Patch::Merge(json!({"status": status}));
+            let merge = PatchParams::default();
+            harness
+                .api_request(
+                    "patch status",
+                    resources.patch_status(&name, &merge, &status),
+                )
+                .unwrap();
+        }
     }
     let answer = if case.before.is_empty() {
         let dry = PostParams {
@@ -110,7 +120,7 @@ fn difference(case: &ValidationCase, answer: &Result<(), String>) -> Option<Stri
 
 #[test]
 fn validates_cluster_fixtures() {
-    install_settings_policy(&e2e::bare_test_bed());
+    install_policies(&e2e::bare_test_bed());
     check_fixtures("specs", "deploy/00-crd.yaml", 11);
 }
 
@@ -158,28 +168,31 @@ fn wait_until_established(harness: &TestHarness, crds: &str) {
         .unwrap();
 }
 
-/// Installs the CRD and the policy, and waits until the API server enforces it.
-fn install_settings_policy(harness: &TestHarness) {
+/// Installs the CRD and the policies, and waits until the API server enforces them.
+fn install_policies(harness: &TestHarness) {
     install_crds(harness, "deploy/00-crd.yaml");
     harness
         .apply(&project_root().join("deploy/26-settings.yaml"))
         .unwrap();
-    let probe = case(&project_root().join("crates/api/tests/specs/forced-datadir.yaml"));
+    let specs = project_root().join("crates/api/tests/specs");
     let wait = WaitOptions {
-        what: "the settings policy to take effect",
+        what: "the admission policy to take effect",
         seconds_max: 90,
     };
     let cluster = MysqlClusterName::new("default", "shop");
-    let denied = |harness: &TestHarness| Ok(validate_case(harness, &probe).err());
-    harness
-        .wait(&wait, &mut Terminal::new(), &cluster, denied)
-        .unwrap();
+    for file in ["forced-datadir.yaml", "limits-not-an-amount.yaml"] {
+        let probe = case(&specs.join(file));
+        let denied = |harness: &TestHarness| Ok(validate_case(harness, &probe).err());
+        harness
+            .wait(&wait, &mut Terminal::new(), &cluster, denied)
+            .unwrap();
+    }
 }
 
 #[test]
 fn null_removes_a_setting_and_the_largest_config_fits_the_cost_limit() {
     let harness = e2e::bare_test_bed();
-    install_settings_policy(&harness);
+    install_policies(&harness);
     let mut config: Value = (0..64)
         .map(|index| (format!("k{index:0127}"), "v".repeat(1024)))
         .collect();
@@ -212,7 +225,7 @@ fn null_removes_a_setting_and_the_largest_config_fits_the_cost_limit() {
 #[test]
 fn every_resource_in_the_documentation_is_valid() {
     let harness = e2e::bare_test_bed();
-    install_settings_policy(&harness);
+    install_policies(&harness);
     install_crds(&harness, "deploy/game-days/00-crds.yaml");
     let validate = |resource: &Value| {
         let mut kubectl = harness.cluster.kubectl_command();
@@ -326,12 +339,8 @@ kind: Stored
 metadata: {{name: {name}, namespace: default, finalizers: [example.com/test]}}
 spec:
   image: mysql:9.7
-  storage: {{size: 20}}
-  resources: {{requests: {{memory: 512m}}}}
-  podTemplate:
-    sidecars: [{{name: proxy, resources: {{requests: {{memory: 64m}}}}}}]
-    volumes: [{{name: tmp, emptyDir: {{sizeLimit: 1GB}}}}]
-  backup: {{store: {{url: 'pvc://vault'}}, schedule: 0 24 * * *}}
+  storage: {{size: 20GB}}
+  backup: {{store: {{url: 'pvc://vault'}}, schedule: nightly}}
   restore: {{store: {{url: 'pvc://vault'}}, cluster: shop, time: 2026-12-24 10:15:00 +01:00}}
 "
         )
@@ -348,7 +357,7 @@ spec:
         let error = run_with_stdin(&mut kubectl, &manifest("new")).err();
         Ok(error
             .map(|it| it.to_string())
-            .filter(|it| it.contains("at least 1Mi")))
+            .filter(|it| it.contains("must be a positive size")))
     };
     let cluster = MysqlClusterName::new("default", "shop");
     let refusal = harness
@@ -361,9 +370,14 @@ spec:
     let patch = |change: Value| run("patch", &["--type=merge", &format!("--patch={change}")]);
     patch(json!({"spec": {"replicas": 5, "storage": {"labels": {"team": "a"}}}})).unwrap();
     patch(json!({"spec": {"resources": {"limits": {"memory": "2Gi"}}}})).unwrap();
-    patch(json!({"spec": {"storage": {"size": 30}}})).unwrap_err();
+    patch(json!({"spec": {"storage": {"size": "30GB"}}})).unwrap_err();
     let status = r#"--patch={"status": {"why": "Reported."}}"#;
-    run("patch", &["--type=merge", "--subresource=status", status]).unwrap();
+    // Kubernetes 1.32 does not ratchet a status write. It cannot have stored such values, because it
+    // refuses the CRDs of 0.2.0 and earlier.
+    let version = kubectl(&["get", "--raw=/version"]).unwrap();
+    if serde_json::from_str::<Value>(&version).unwrap()["minor"] != "32" {
+        run("patch", &["--type=merge", "--subresource=status", status]).unwrap();
+    }
     harness.apply_text(&manifest("shop")).unwrap();
     run("delete", &["--wait=false"]).unwrap();
     patch(json!({"metadata": {"finalizers": null}})).unwrap();

@@ -1,4 +1,4 @@
-//! Evaluates the admission policy for `spec.config` without an API server.
+//! Evaluates the admission policies without an API server.
 
 use kube_cel::KubeCelExt;
 use kube_cel::cel::{Context, ExecutionError, Program, Value};
@@ -6,9 +6,14 @@ use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-/// Returns the message with which the policy denies the request.
+/// Returns the message with which a policy denies the request.
 pub(crate) fn denial(object: &Json, old: Option<&Json>) -> Option<String> {
-    let policy = api::settings_policy();
+    [api::settings_policy(), api::resources_policy()]
+        .iter()
+        .find_map(|policy| denial_by(policy, object, old))
+}
+
+fn denial_by(policy: &api::AdmissionPolicy, object: &Json, old: Option<&Json>) -> Option<String> {
     let mut context = Context::default().with_all();
     // Standard CEL that this interpreter lacks.
     context.add_function("dyn", |value: Value| Ok::<_, ExecutionError>(value));

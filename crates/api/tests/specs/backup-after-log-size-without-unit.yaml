@@ -1,0 +1,11 @@
+# at: spec.backup.afterLogSize
+# refused: must be a size of at least 1Mi
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  backup:
+    store: {url: "s3://backups/prod", secretName: bucket}
+    afterLogSize: 20

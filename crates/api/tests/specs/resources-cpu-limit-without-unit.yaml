@@ -1,0 +1,9 @@
+# accepted
+# warning: CpuTooLarge
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  resources: {requests: {cpu: 500m}, limits: {cpu: 2000}}

@@ -1,0 +1,11 @@
+# at: spec.backup.archiverResources.limits
+# refused: must be quantities
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  backup:
+    store: {url: "s3://backups/prod", secretName: bucket}
+    archiverResources: {limits: {memory: 1GB}}
