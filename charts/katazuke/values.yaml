@@ -7,7 +7,9 @@ image:
   # Applies to the operator and the game day controller. Empty selects the Kubernetes default.
   pullPolicy: ""
   # Pods are scheduled only on nodes with one of these values of kubernetes.io/arch.
-  architectures: [amd64]
+  # With `any`, the controllers only prefer the listed ones, and all other Pods require the
+  # architecture that the operator runs on. Omit `any` if your nodes differ in architecture.
+  architectures: [amd64, any]
 
 # For example [{name: registry}]. Database Pods use spec.podTemplate.imagePullSecrets instead.
 imagePullSecrets: []

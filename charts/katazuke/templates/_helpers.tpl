@@ -10,7 +10,7 @@
 {{/* The operator's environment variables. Empty ones are not set. */}}
 {{- define "katazuke.operatorEnv" -}}
 KATAZUKE_IMAGE: {{ include "katazuke.image" . | quote }}
-KATAZUKE_IMAGE_ARCHITECTURES: {{ join "," .Values.image.architectures | quote }}
+KATAZUKE_IMAGE_ARCHITECTURES: {{ has "any" .Values.image.architectures | ternary "" (join "," .Values.image.architectures) | quote }}
 KATAZUKE_PROTECT_CRD: {{ empty .Values.watchNamespace | ternary "true" "" | quote }}
 KATAZUKE_WATCH_NAMESPACE: {{ quote .Values.watchNamespace }}
 KATAZUKE_CLUSTER_DOMAIN: {{ quote .Values.clusterDomain }}
@@ -52,6 +52,15 @@ Arguments: the root context, the name of the Deployment's template, its section 
 {{- $nodeAffinity := $affinity.nodeAffinity | default dict }}
 {{- $terms := dig $required "nodeSelectorTerms" list $nodeAffinity | default (list dict) }}
 {{- $architecture := dict "key" "kubernetes.io/arch" "operator" "In" "values" $root.Values.image.architectures }}
+{{- if has "any" $root.Values.image.architectures }}
+  {{- $_ = set $architecture "values" (list "amd64" "arm64") }}
+  {{- with without $root.Values.image.architectures "any" }}
+    {{- $preferred := "preferredDuringSchedulingIgnoredDuringExecution" }}
+    {{- $listed := dict "key" "kubernetes.io/arch" "operator" "In" "values" . }}
+    {{- $term := dict "weight" 100 "preference" (dict "matchExpressions" (list $listed)) }}
+    {{- $_ = set $nodeAffinity $preferred (append (get $nodeAffinity $preferred | default list) $term) }}
+  {{- end }}
+{{- end }}
 {{- range $terms }}
   {{- $_ = set . "matchExpressions" (append (.matchExpressions | default list) $architecture) }}
 {{- end }}

@@ -67,8 +67,8 @@ fn metadata() -> Value {
         "type": "application",
         "version": env!("CARGO_PKG_VERSION"),
         "appVersion": env!("CARGO_PKG_VERSION"),
-        // The suffix admits versions such as v1.34.1-gke.100.
-        "kubeVersion": ">=1.34.0-0",
+        // The suffix admits versions such as v1.32.1-gke.100.
+        "kubeVersion": ">=1.32.0-0",
     })
 }
 

@@ -18,10 +18,10 @@ use wire::{layout, operator_fault};
 use super::operator::{architecture_affinity, downward_api_env, non_root_security_context};
 use super::rbac::{
     EDIT_VERBS, EDITOR_ROLES, READ_VERBS, READER_ROLES, aggregated_role, leader_election_rules,
-    restrict_to_names, rule,
+    restrict_to_names, role_ref, rule,
 };
 use super::{
-    DEFAULT_ARCHITECTURES, InstallFile, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT,
+    InstallFile, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, UNKNOWN_ARCHITECTURES,
     component_labels,
 };
 use crate::labels::selector;
@@ -205,7 +205,7 @@ fn pod(image: &str) -> PodSpec {
         service_account_name: Some(SERVICE_ACCOUNT.to_owned()),
         enable_service_links: Some(false),
         security_context: Some(non_root_security_context()),
-        affinity: Some(architecture_affinity(&DEFAULT_ARCHITECTURES)),
+        affinity: Some(architecture_affinity(&UNKNOWN_ARCHITECTURES)),
         containers: vec![container(image)],
         volumes: Some(vec![Volume {
             name: "history".to_owned(),
@@ -273,14 +273,6 @@ fn controller_subject(namespace: &str) -> Subject {
         name: SERVICE_ACCOUNT.to_owned(),
         namespace: Some(namespace.to_owned()),
         api_group: None,
-    }
-}
-
-fn role_ref(kind: &str, name: &str) -> RoleRef {
-    RoleRef {
-        api_group: Some("rbac.authorization.k8s.io".to_owned()),
-        kind: kind.to_owned(),
-        name: name.to_owned(),
     }
 }
 

@@ -25,8 +25,8 @@ pub const OPERATOR_SERVICE_ACCOUNT: &str = "katazuke-operator";
 pub const GAME_DAYS_VARIABLE: &str = "KATAZUKE_GAME_DAYS";
 /// Environment variable. If `true`, the operator maintains [`crd_protection_policy`].
 pub const PROTECT_CRD_VARIABLE: &str = "KATAZUKE_PROTECT_CRD";
-/// The architectures for which `deploy/` schedules Pods.
-const DEFAULT_ARCHITECTURES: [&str; 1] = ["amd64"];
+/// Users build the image for `deploy/` themselves, on amd64 or arm64.
+const UNKNOWN_ARCHITECTURES: [&str; 0] = [];
 
 /// A manifest file under `deploy/`. Files are applied in name order.
 #[derive(Clone, Debug, PartialEq)]
@@ -36,9 +36,10 @@ pub struct InstallFile {
     pub documents: Vec<Value>,
 }
 
-/// Builds the installation manifests for an amd64 image. Fails only on a serialization error.
+/// Builds the installation manifests for an image of unknown architecture. Fails only on a
+/// serialization error.
 pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
-    install_for_architectures(image, &DEFAULT_ARCHITECTURES)
+    install_for_architectures(image, &UNKNOWN_ARCHITECTURES)
 }
 
 /// Like [`install`], for an image with the given values of the Node label `kubernetes.io/arch`.
@@ -68,8 +69,10 @@ pub fn install_for_architectures(
     for (policy, binding) in protection::objects() {
         protection.extend([to_value(policy)?, to_value(binding)?]);
     }
-    let (policy, binding) = settings::objects();
-    let settings = vec![to_value(policy)?, to_value(binding)?];
+    let mut settings = Vec::new();
+    for (policy, binding) in settings::objects() {
+        settings.extend([to_value(policy)?, to_value(binding)?]);
+    }
     let operator = vec![
         to_value(operator.deployment)?,
         to_value(operator.disruption_budget)?,

@@ -8,7 +8,8 @@ use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec};
 use k8s_openapi::api::core::v1::{
     Affinity, Container, EnvVar, EnvVarSource, NodeAffinity, NodeSelector, NodeSelectorRequirement,
     NodeSelectorTerm, ObjectFieldSelector, PodAffinityTerm, PodAntiAffinity, PodSecurityContext,
-    PodSpec, PodTemplateSpec, ResourceRequirements, SeccompProfile, WeightedPodAffinityTerm,
+    PodSpec, PodTemplateSpec, PreferredSchedulingTerm, ResourceRequirements, SeccompProfile,
+    WeightedPodAffinityTerm,
 };
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -84,18 +85,25 @@ pub(super) fn non_root_security_context() -> PodSecurityContext {
 }
 
 fn container(image: &str, architectures: &[&str]) -> Container {
+    let mut variables = vec![
+        downward_api_env("POD_NAME", "metadata.name"),
+        downward_api_env("POD_NAMESPACE", "metadata.namespace"),
+        // The init container of every instance copies the agent from it.
+        env("KATAZUKE_IMAGE", image),
+    ];
+    // Without this variable, the operator places Pods on the architecture that it runs on.
+    if !architectures.is_empty() {
+        variables.push(env(
+            "KATAZUKE_IMAGE_ARCHITECTURES",
+            &architectures.join(","),
+        ));
+    }
+    variables.push(env(PROTECT_CRD_VARIABLE, "true"));
     Container {
         name: "operator".to_owned(),
         image: Some(image.to_owned()),
         args: Some(to_strings(["operator"])),
-        env: Some(vec![
-            downward_api_env("POD_NAME", "metadata.name"),
-            downward_api_env("POD_NAMESPACE", "metadata.namespace"),
-            // The init container of every instance copies the agent from it.
-            env("KATAZUKE_IMAGE", image),
-            env("KATAZUKE_IMAGE_ARCHITECTURES", &architectures.join(",")),
-            env(PROTECT_CRD_VARIABLE, "true"),
-        ]),
+        env: Some(variables),
         ports: Some(vec![port(PORT_PROBES, layout::PROBE_PORT)]),
         resources: Some(ResourceRequirements {
             requests: Some(quantities([("cpu", "100m"), ("memory", "64Mi")])),
@@ -131,25 +139,38 @@ pub(super) fn downward_api_env(name: &str, path: &str) -> EnvVar {
     }
 }
 
-/// Requires a node that can run the image.
+/// Requires a node that can run the image. If its architectures are unknown, admits both and
+/// prefers amd64, which is the more likely one on a cluster that has both kinds of node.
 pub(super) fn architecture_affinity(architectures: &[&str]) -> Affinity {
+    let (required, preferred) = if architectures.is_empty() {
+        let amd64 = PreferredSchedulingTerm {
+            weight: 100,
+            preference: architecture_term(&["amd64"]),
+        };
+        (architecture_term(&["amd64", "arm64"]), Some(vec![amd64]))
+    } else {
+        (architecture_term(architectures), None)
+    };
+    Affinity {
+        node_affinity: Some(NodeAffinity {
+            required_during_scheduling_ignored_during_execution: Some(NodeSelector {
+                node_selector_terms: vec![required],
+            }),
+            preferred_during_scheduling_ignored_during_execution: preferred,
+        }),
+        ..Affinity::default()
+    }
+}
+
+fn architecture_term(architectures: &[&str]) -> NodeSelectorTerm {
     let requirement = NodeSelectorRequirement {
         key: "kubernetes.io/arch".to_owned(),
         operator: "In".to_owned(),
         values: Some(architectures.iter().map(|&name| name.to_owned()).collect()),
     };
-    let term = NodeSelectorTerm {
+    NodeSelectorTerm {
         match_expressions: Some(vec![requirement]),
         match_fields: None,
-    };
-    Affinity {
-        node_affinity: Some(NodeAffinity {
-            required_during_scheduling_ignored_during_execution: Some(NodeSelector {
-                node_selector_terms: vec![term],
-            }),
-            preferred_during_scheduling_ignored_during_execution: None,
-        }),
-        ..Affinity::default()
     }
 }
 

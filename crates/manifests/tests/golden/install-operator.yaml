@@ -20,6 +20,14 @@ spec:
     spec:
       affinity:
         nodeAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - preference:
+              matchExpressions:
+              - key: kubernetes.io/arch
+                operator: In
+                values:
+                - amd64
+            weight: 100
           requiredDuringSchedulingIgnoredDuringExecution:
             nodeSelectorTerms:
             - matchExpressions:
@@ -27,6 +35,7 @@ spec:
                 operator: In
                 values:
                 - amd64
+                - arm64
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
           - podAffinityTerm:
@@ -50,8 +59,6 @@ spec:
               fieldPath: metadata.namespace
         - name: KATAZUKE_IMAGE
           value: localhost/katazuke/katazuke:0.1.0
-        - name: KATAZUKE_IMAGE_ARCHITECTURES
-          value: amd64
         - name: KATAZUKE_PROTECT_CRD
           value: 'true'
         image: localhost/katazuke/katazuke:0.1.0

@@ -39,7 +39,7 @@ fn render_with(helm: Helm, namespace: &str, values: &Value) -> Result<Objects, H
     let mut helm = helm.command();
     helm.args(["template", "any-name"]).arg(chart_directory());
     helm.args(["--namespace", namespace, "--values", "-"]);
-    helm.args(["--kube-version", "1.34.0"]);
+    helm.args(["--kube-version", "1.32.0"]);
     Ok(parse(&run_with_stdin(&mut helm, &values.to_string())?))
 }
 
@@ -58,7 +58,7 @@ fn env(pod: &Value) -> Value {
 #[test]
 fn the_chart_passes_helm_lint() {
     for helm in Helm::ALL {
-        let lint = ["lint", "--strict", "--kube-version", "1.34.0"];
+        let lint = ["lint", "--strict", "--kube-version", "1.32.0"];
         run(helm.command().args(lint).arg(chart_directory())).unwrap();
     }
 }
@@ -77,6 +77,45 @@ fn the_default_values_yield_deploy_and_keep_the_crds_and_policies() {
     assert!(rendered.keys().eq(expected.keys()), "{:?}", rendered.keys());
     for (name, object) in &expected {
         assert_eq!(&rendered[name], object, "{name}");
+    }
+}
+
+#[test]
+fn arm64_nodes_are_admitted_unless_the_values_exclude_them() {
+    let term = |values: &[&str]| {
+        let expression = json!({"key": "kubernetes.io/arch", "operator": "In", "values": values});
+        json!({"matchExpressions": [expression]})
+    };
+    let required = "requiredDuringSchedulingIgnoredDuringExecution";
+    let preferred = "preferredDuringSchedulingIgnoredDuringExecution";
+    let both = json!({"nodeSelectorTerms": [term(&["amd64", "arm64"])]});
+    let amd64 = term(&["amd64"]);
+    for (image, affinity, variable) in [
+        (
+            json!({}),
+            json!({required: both, preferred: [{"weight": 100, "preference": amd64}]}),
+            Value::Null,
+        ),
+        (
+            json!({"architectures": ["any"]}),
+            json!({required: both}),
+            Value::Null,
+        ),
+        (
+            json!({"architectures": ["amd64"]}),
+            json!({required: {"nodeSelectorTerms": [amd64]}}),
+            json!("amd64"),
+        ),
+    ] {
+        let objects = render(
+            "ops",
+            &json!({"image": image, "gameDays": {"enabled": true}}),
+        );
+        for name in [OPERATOR, GAME_DAYS] {
+            assert_eq!(pod(&objects, name)["affinity"]["nodeAffinity"], affinity);
+        }
+        let env = env(pod(&objects, OPERATOR));
+        assert_eq!(env["KATAZUKE_IMAGE_ARCHITECTURES"], variable);
     }
 }
 

@@ -101,8 +101,6 @@ fn operator_objects(image: &str, namespace: &str) -> Result<Vec<Value>, serde_js
                     env.retain(|variable| variable["name"] != manifests::PROTECT_CRD_VARIABLE);
                     env.push(watch);
                 }
-                // The image was built for the nodes, which need not be amd64.
-                remove_architecture_requirement(&mut object["spec"]["template"]["spec"]);
             }
             "ServiceAccount" | "RoleBinding" => {}
             _ => continue,
@@ -115,13 +113,6 @@ fn operator_objects(image: &str, namespace: &str) -> Result<Vec<Value>, serde_js
         objects.push(object);
     }
     Ok(objects)
-}
-
-fn remove_architecture_requirement(pod: &mut Value) {
-    pod["affinity"]["nodeAffinity"] = Value::Null;
-    if let Some(env) = pod["containers"][0]["env"].as_array_mut() {
-        env.retain(|variable| variable["name"] != "KATAZUKE_IMAGE_ARCHITECTURES");
-    }
 }
 
 fn append(list: &mut Value, items: impl IntoIterator<Item = Value>) {
