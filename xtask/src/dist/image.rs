@@ -238,6 +238,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn a_dynamically_linked_binary_is_refused() {
         let folder = tempfile::tempdir().unwrap();
         let binaries = [("amd64", PathBuf::from("/bin/sh"))];

@@ -28,6 +28,10 @@ pub struct Options {
     /// plugin. Defaults to this machine.
     #[arg(long = "target", value_name = "TUPLE")]
     targets: Vec<Target>,
+    /// Take the plugin of each macOS target from DIRECTORY/TUPLE/release, where Cargo built it on a
+    /// Mac, instead of compiling it.
+    #[arg(long, value_name = "DIRECTORY", requires = "targets")]
+    macos_target_dir: Option<PathBuf>,
     /// The URL of the directory from which krew will download the plugin archives.
     #[arg(
         long,
@@ -58,6 +62,13 @@ pub enum DistError {
     Yaml(#[from] serde_yaml_ng::Error),
     #[error("{0}")]
     UnsupportedHost(String),
+    #[error(
+        "this command builds the image only on Linux; build it with Docker, as \
+         docs/guide/install.md describes, or pass `--target {0}` to build only the kubectl plugin"
+    )]
+    ImageNeedsLinux(&'static str),
+    #[error("{0} does not exist; build it on a Mac with `cargo build --release --target {1}`")]
+    MissingPlugin(PathBuf, &'static str),
     #[error("more than one --target is for {0}; select one of them")]
     DuplicatePlatform(String),
     #[error(
@@ -80,7 +91,10 @@ pub fn build(options: &Options) -> Result<Vec<PathBuf>, DistError> {
     let mut servers = Vec::new();
     let mut plugins = Vec::new();
     for target in &targets {
-        let folder = compile(target, options, scratch.path())?;
+        let folder = match &options.macos_target_dir {
+            Some(target_dir) if !target.is_linux() => find_prebuilt(target, target_dir)?,
+            Some(_) | None => compile(target, options, scratch.path())?,
+        };
         if target.is_linux() {
             servers.push((target.architecture, folder.join(SERVER)));
         }
@@ -119,6 +133,15 @@ pub fn build(options: &Options) -> Result<Vec<PathBuf>, DistError> {
     Ok(files)
 }
 
+/// Returns the directory with the target's plugin.
+fn find_prebuilt(target: &Target, target_dir: &Path) -> Result<PathBuf, DistError> {
+    let folder = target_dir.join(target.tuple).join("release");
+    if !folder.join(PLUGIN).is_file() {
+        return Err(DistError::MissingPlugin(folder.join(PLUGIN), target.tuple));
+    }
+    Ok(folder)
+}
+
 /// Returns the directory with the target's binaries.
 fn compile(target: &Target, options: &Options, scratch: &Path) -> Result<PathBuf, DistError> {
     let programs: &[&str] = if target.is_linux() {
@@ -136,8 +159,8 @@ fn compile(target: &Target, options: &Options, scratch: &Path) -> Result<PathBuf
     }
     run_build(&mut cargo)?;
     let folder = binary_dir_for(BuildProfile::Debug, target.tuple);
-    // This machine's strip cannot read the binaries of other targets.
-    if target.tuple != host_tuple() {
+    // This machine's strip cannot read the binaries of other targets, and Apple's has other flags.
+    if target.tuple != host_tuple() || !target.is_linux() {
         return Ok(folder);
     }
     for program in programs {
@@ -156,4 +179,43 @@ fn write_checksums(files: &[PathBuf], output: &Path) -> Result<PathBuf, HostErro
 
 fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or_default().display().to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn krew_gets_the_plugin_that_a_mac_built() {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        let options = Options {
+            image: ImageName::local(),
+            targets: vec!["aarch64-apple-darwin".parse().unwrap()],
+            macos_target_dir: Some(folder.to_owned()),
+            download_url: "https://example.com".to_owned(),
+            output: Some(folder.to_owned()),
+            debug: false,
+        };
+        assert!(matches!(build(&options), Err(DistError::MissingPlugin(..))));
+
+        write(
+            &folder.join("aarch64-apple-darwin/release").join(PLUGIN),
+            "program",
+        )
+        .unwrap();
+        build(&options).unwrap();
+        let krew = std::fs::read(folder.join("krew.yaml")).unwrap();
+        let krew: Value = serde_yaml_ng::from_slice(&krew).unwrap();
+        let archive = format!("{PLUGIN}-{VERSION}-darwin-arm64.tar.gz");
+        let expected = json!([{
+            "selector": {"matchLabels": {"os": "darwin", "arch": "arm64"}},
+            "uri": format!("https://example.com/{archive}"),
+            "sha256": sha256(&folder.join(&archive)).unwrap(),
+            "bin": PLUGIN,
+        }]);
+        assert_eq!(krew["spec"]["platforms"], expected);
+    }
 }

@@ -52,7 +52,11 @@ pub(super) fn distinct(requested: &[Target]) -> Result<Vec<Target>, DistError> {
     let mut targets = requested.to_vec();
     if targets.is_empty() {
         let host = testbed::image::host_tuple().parse();
-        targets.push(host.map_err(DistError::UnsupportedHost)?);
+        let host: Target = host.map_err(DistError::UnsupportedHost)?;
+        if !host.is_linux() {
+            return Err(DistError::ImageNeedsLinux(host.tuple));
+        }
+        targets.push(host);
     }
     targets.sort_by_key(Target::platform);
     targets.dedup();
