@@ -1,12 +1,43 @@
 //! Runs the shell blocks of a guide as a reader would, against a test's cluster.
 
+use std::path::Path;
 use std::process::Command;
 
 use tempfile::TempDir;
-use testbed::host::run;
+use testbed::host::{cargo_command, project_root, run};
+use testbed::image::MYSQL;
 
 use crate::diagnostics::plugin_directory;
-use crate::{ClusterFixture, test_bed};
+use crate::{ClusterFixture, Helm, standalone_kubectl, test_bed};
+
+/// A shell that runs `script` in this checkout, with Helm and kubectl for the local cluster.
+pub fn shell_in_checkout(script: &str) -> Command {
+    let tools = [Helm::V4.command(), standalone_kubectl()];
+    let folder = |tool: &Command| Path::new(tool.get_program()).parent().unwrap().to_owned();
+    let inherited = std::env::var_os("PATH").unwrap();
+    let folders = tools.iter().map(folder);
+    let path = std::env::join_paths(folders.chain(std::env::split_paths(&inherited)));
+    let mut shell = Command::new("sh");
+    shell
+        .args(["-ec", script])
+        .current_dir(project_root())
+        .env("PATH", path.unwrap())
+        .env("KUBECONFIG", test_bed().cluster.kubeconfig());
+    // The variables that Cargo sets for a test would make it rebuild dependencies.
+    for (name, value) in cargo_command().get_envs() {
+        match value {
+            Some(value) => shell.env(name, value),
+            None => shell.env_remove(name),
+        };
+    }
+    shell
+}
+
+/// Gives the locally built MySQL image the name of the official one, which the nodes cannot pull.
+pub fn substitute_official_mysql_image() {
+    let official = "docker.io/library/mysql:9.7";
+    test_bed().cluster.tag_image(MYSQL, official).unwrap();
+}
 
 /// A page of the manual, and the working directory of its commands.
 pub struct Guide {

@@ -27,7 +27,7 @@ pub use browser::Browser;
 pub use clients::{BackgroundClient, ClientConfig, http_get, python_program, scripts_directory};
 pub use diagnostics::plugin;
 pub use documentation::{documentation_pages, documented_resources};
-pub use guide::Guide;
+pub use guide::{Guide, shell_in_checkout, substitute_official_mysql_image};
 pub use helm::{Helm, HelmRelease, chart_directory, conda_program, go_command, standalone_kubectl};
 pub use idle::audit_log_position;
 pub use shared_cluster::{SharedCluster, Topology, Undo};

@@ -38,6 +38,7 @@ mod platform;
 mod predecessor;
 mod protection;
 mod proxy;
+mod readme_install;
 mod real_clients;
 mod real_game_days;
 mod rollout;

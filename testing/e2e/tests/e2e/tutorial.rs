@@ -1,31 +1,25 @@
 //! Runs the commands of docs/tutorial.md as written, and checks what the page says about them.
 //!
-//! Only kind is replaced. The local cluster stands in for `kind create` and `kind delete`, and
-//! imports the archive of `kind load`. It pulls nothing, so its own MySQL 9.7 image gets the name of
-//! the official one.
+//! Docker and kind are replaced. A debug build stands in for `docker build`, and the local cluster
+//! for kind.
 
-use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 
-use e2e::{Helm, require_fresh_cluster, standalone_kubectl, test_bed};
+use e2e::{require_fresh_cluster, shell_in_checkout, substitute_official_mysql_image, test_bed};
 use testbed::harness::{MysqlClusterName, TestHarness, WaitOptions};
-use testbed::host::{cargo_command, project_root, read, remove_folder, run, start, write};
-use testbed::image::MYSQL;
+use testbed::host::{project_root, read, run, start, write};
+use testbed::image::{BuildProfile, KATAZUKE, build_katazuke, load_katazuke};
 use testbed::terminal::Terminal;
-
-const OFFICIAL_IMAGE: &str = "docker.io/library/mysql:9.7";
 
 #[test]
 fn the_commands_of_the_tutorial_work_as_described() {
     require_fresh_cluster();
-    // The artifacts of an earlier version would hide an outdated file name.
-    remove_folder(&project_root().join("target/tutorial")).unwrap();
     let mut reader = Reader::default();
     let page = read(&project_root().join("docs/tutorial.md")).unwrap();
     for block in page.split("```").skip(1).step_by(2) {
         match block.split_once('\n').unwrap() {
             ("sh", commands) => commands.lines().for_each(|line| reader.enter(line)),
-            ("yaml", text) => write(&reader.directory().join("shop.yaml"), text).unwrap(),
+            ("yaml", text) => write(&project_root().join("target/shop.yaml"), text).unwrap(),
             (language, _) => panic!("a block in `{language}` cannot be checked"),
         }
     }
@@ -47,7 +41,7 @@ fn the_commands_of_the_tutorial_work_as_described() {
 /// The two terminals of someone who follows the page.
 #[derive(Default)]
 struct Reader {
-    /// The `cd` and `export` commands so far, which are repeated before each later command.
+    /// The `export` commands so far, which are repeated before each later command.
     setup: String,
     /// Commands with their output.
     transcript: Vec<(String, String)>,
@@ -60,12 +54,18 @@ impl Reader {
         println!("$ {line}");
         let cluster = &test_bed().cluster;
         match line.split(' ').collect::<Vec<_>>()[..] {
-            ["kind", "create", "cluster", ..] => cluster.tag_image(MYSQL, OFFICIAL_IMAGE).unwrap(),
-            ["kind", "load", "image-archive", file, ..] => {
-                cluster.import_image(&self.directory().join(file)).unwrap();
+            ["docker", "build", "--file", file, "--tag", image, "."] => {
+                assert!(project_root().join(file).is_file(), "{file} is missing");
+                assert_eq!(image, KATAZUKE);
+                build_katazuke(BuildProfile::Debug).unwrap();
+            }
+            ["kind", "create", "cluster", ..] => substitute_official_mysql_image(),
+            ["kind", "load", "docker-image", image, ..] => {
+                assert_eq!(image, KATAZUKE);
+                load_katazuke(cluster, BuildProfile::Debug).unwrap();
             }
             ["kind", "delete", "cluster", ..] => self.watch = None,
-            ["cd" | "export", ..] => self.setup = format!("{}{line}\n", self.setup),
+            ["export", ..] => self.setup = format!("{}{line}\n", self.setup),
             [.., "--watch"] => self.watch = Some(Watch::start(self.shell(&format!("exec {line}")))),
             ["kubectl", "delete", "pod", ..] | ["kubectl", "katazuke", "switchover", ..] => {
                 let old = primary();
@@ -84,29 +84,7 @@ impl Reader {
     }
 
     fn shell(&self, line: &str) -> Command {
-        let tools = [Helm::V4.command(), standalone_kubectl()];
-        let folder = |tool: &Command| Path::new(tool.get_program()).parent().unwrap().to_owned();
-        let inherited = std::env::var_os("PATH").unwrap();
-        let folders = tools.iter().map(folder);
-        let path = std::env::join_paths(folders.chain(std::env::split_paths(&inherited)));
-        let mut shell = Command::new("sh");
-        shell
-            .args(["-ec", &format!("{}{line}", self.setup)])
-            .current_dir(project_root())
-            .env("PATH", path.unwrap())
-            .env("KUBECONFIG", test_bed().cluster.kubeconfig());
-        // The variables that Cargo sets for a test would make it rebuild dependencies.
-        for (name, value) in cargo_command().get_envs() {
-            match value {
-                Some(value) => shell.env(name, value),
-                None => shell.env_remove(name),
-            };
-        }
-        shell
-    }
-
-    fn directory(&self) -> PathBuf {
-        run(&mut self.shell("pwd")).unwrap().trim_end().into()
+        shell_in_checkout(&format!("{}{line}", self.setup))
     }
 
     fn output_of(&self, words: &str) -> &str {

@@ -16,6 +16,8 @@ use super::up::Artifacts;
 
 const INIT_SCRIPT: &str = include_str!("node-init.sh");
 const CONTAINERD_ROOT: &str = "containerd-root";
+/// Has a `HOST/hosts.toml` for each registry. containerd reads it at every pull.
+pub(super) const REGISTRIES: &str = "registries";
 
 /// Writes a new node's configuration and installs its images.
 pub(super) fn prepare(
@@ -119,6 +121,8 @@ state = '{folder}/containerd-state'
   sandbox_image = '{PAUSE}'
   # Without CAP_SYS_RESOURCE a score cannot be lowered.
   restrict_oom_score_adj = true
+  [plugins.'io.containerd.grpc.v1.cri'.registry]
+    config_path = '{folder}/{REGISTRIES}'
   [plugins.'io.containerd.grpc.v1.cri'.cni]
     bin_dir = '/usr/lib/cni'
     conf_dir = '{folder}/network'
