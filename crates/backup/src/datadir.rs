@@ -104,8 +104,8 @@ pub(crate) async fn used_bytes(datadir: &Path) -> Result<u64, BackupError> {
 
 /// Refuses a download that cannot fit on the volume of `directory`.
 fn require_capacity(manifest: &Manifest, directory: &Path) -> Result<(), BackupError> {
-    let volume = nix::sys::statvfs::statvfs(directory).ok();
-    let capacity = volume.map_or(0, |it| it.blocks().saturating_mul(it.fragment_size()));
+    let volume = rustix::fs::statvfs(directory).ok();
+    let capacity = volume.map_or(0, |it| it.f_blocks.saturating_mul(it.f_frsize));
     let needed = manifest.data_bytes.unwrap_or(0);
     // Some network file systems report no size.
     if capacity == 0 || needed <= capacity {

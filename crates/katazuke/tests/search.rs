@@ -213,8 +213,11 @@ async fn beside_the_archiver_a_search_runs_alone_and_needs_memory_and_a_client()
 
     use_mebibytes(140);
     let (mut search, _connection) = start_waiting().await;
-    let statistics = fs::read_to_string(format!("/proc/{}/stat", search.id().unwrap())).unwrap();
-    assert_eq!(statistics.split(' ').nth(18), Some("19"), "the nice value");
+    if cfg!(target_os = "linux") {
+        let statistics =
+            fs::read_to_string(format!("/proc/{}/stat", search.id().unwrap())).unwrap();
+        assert_eq!(statistics.split(' ').nth(18), Some("19"), "the nice value");
+    }
     assert_stops(start(&flags), "Another search is running").await;
     drop(search.stdin.take());
     assert_stops(search, "client disconnected").await;

@@ -15,7 +15,6 @@ use std::{
 };
 
 use clap::Args;
-use nix::sys::memfd::{MFdFlags, memfd_create};
 use wire::layout;
 
 use crate::mysqld::credentials::Credentials;
@@ -115,9 +114,20 @@ fn exec_client(client: &Path, options: &File, arguments: &[String]) -> io::Error
 /// Sets mode 0600 because the client ignores world-writable option files. The client reopens the
 /// file through /proc, so it need not be rewound.
 fn create_memory_file(text: &str) -> io::Result<File> {
-    // No `MFD_CLOEXEC`: the client must inherit the descriptor.
-    let mut file = File::from(memfd_create(c"client-options", MFdFlags::empty())?);
+    let mut file = inheritable_memory_file()?;
     file.set_permissions(Permissions::from_mode(0o600))?;
     file.write_all(text.as_bytes())?;
     Ok(file)
+}
+
+#[cfg(target_os = "linux")]
+fn inheritable_memory_file() -> io::Result<File> {
+    use nix::sys::memfd::{MFdFlags, memfd_create};
+    // No `MFD_CLOEXEC`: the client must inherit the descriptor.
+    Ok(memfd_create(c"client-options", MFdFlags::empty())?.into())
+}
+
+#[cfg(not(target_os = "linux"))]
+fn inheritable_memory_file() -> io::Result<File> {
+    Err(io::Error::other("this command needs Linux"))
 }

@@ -6,10 +6,10 @@ use wire::DiskUsage;
 
 /// Returns total and available space, or zeros if `statvfs` fails.
 pub(crate) fn read_disk_space(path: &Path) -> DiskUsage {
-    match nix::sys::statvfs::statvfs(path) {
+    match rustix::fs::statvfs(path) {
         Ok(stat) => DiskUsage {
-            total_bytes: stat.blocks() * stat.fragment_size(),
-            free_bytes: stat.blocks_available() * stat.fragment_size(),
+            total_bytes: stat.f_blocks * stat.f_frsize,
+            free_bytes: stat.f_bavail * stat.f_frsize,
         },
         Err(_) => DiskUsage::default(),
     }

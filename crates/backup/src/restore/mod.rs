@@ -177,9 +177,19 @@ async fn rename_durably(from: &Path, to: &Path) -> Result<(), BackupError> {
     let target = to.to_owned();
     let renamed = blocking(move || {
         let directory = File::open(&source)?;
-        nix::unistd::syncfs(&directory)?;
+        flush_volume(&directory)?;
         fs::rename(source, target)?;
-        Ok(nix::unistd::syncfs(&directory)?)
+        flush_volume(&directory)
     });
     renamed.await.map_err(BackupError::file("rename", from))
+}
+
+#[cfg(target_os = "linux")]
+fn flush_volume(directory: &File) -> std::io::Result<()> {
+    Ok(nix::unistd::syncfs(directory)?)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn flush_volume(_directory: &File) -> std::io::Result<()> {
+    Err(std::io::Error::other("flushing a volume needs Linux"))
 }

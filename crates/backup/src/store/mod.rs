@@ -119,12 +119,10 @@ impl Store {
 
     /// Returns the free space, which is known only if the store is a directory.
     pub(crate) fn free_bytes(&self) -> Option<u64> {
-        let volume = nix::sys::statvfs::statvfs(&self.local_path(&self.prefix)?).ok()?;
-        let free = volume
-            .blocks_available()
-            .saturating_mul(volume.fragment_size());
+        let volume = rustix::fs::statvfs(self.local_path(&self.prefix)?).ok()?;
+        let free = volume.f_bavail.saturating_mul(volume.f_frsize);
         // Some network file systems report no size.
-        (volume.blocks() > 0).then_some(free)
+        (volume.f_blocks > 0).then_some(free)
     }
 
     pub(crate) fn damaged(&self, key: &str, problem: impl Into<String>) -> BackupError {

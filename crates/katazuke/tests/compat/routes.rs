@@ -8,8 +8,6 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use dial::DialError;
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use serde_json::{Value, json};
 
 const TIMEOUT: Duration = Duration::from_mins(1);
@@ -100,7 +98,13 @@ fn controller_routes_match_baseline() {
         "clusters": [{"name": "test", "cluster": {"server": server}}],
     });
     fs::write(directory.join("kubeconfig"), kubeconfig.to_string()).unwrap();
-    let [health, explain, game_days] = free_addresses("127.0.79.1");
+    // macOS has only one IPv4 loopback address.
+    let ip = if cfg!(target_os = "linux") {
+        "127.0.79.1"
+    } else {
+        "127.0.0.1"
+    };
+    let [health, explain, game_days] = free_addresses(ip);
     let common = "--namespace test --identity test";
 
     let arguments =
@@ -113,101 +117,110 @@ fn controller_routes_match_baseline() {
     Process::start(directory, &arguments).assert_routes("gameday", game_days);
 }
 
-/// Returns a certificate and its key.
-fn issue(
-    ca: &CertifiedIssuer<'_, KeyPair>,
-    name: &str,
-    organization: Option<&str>,
-) -> (String, String) {
-    let key = KeyPair::generate().unwrap();
-    let mut params = CertificateParams::new([name.to_owned()]).unwrap();
-    params.distinguished_name.push(DnType::CommonName, name);
-    if let Some(organization) = organization {
-        params
-            .distinguished_name
-            .push(DnType::OrganizationName, organization);
-    }
-    (
-        params.signed_by(&key, ca).unwrap().pem(),
-        key.serialize_pem(),
-    )
-}
+/// The agent reads the boot ID from /proc when it starts.
+#[cfg(target_os = "linux")]
+mod agent {
+    use dial::DialError;
+    use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
-#[tokio::test]
-async fn agent_routes_match_baseline() {
-    let mut params = CertificateParams::default();
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-    let authority = &ca.pem();
-    let instance = issue(&ca, "shop-0", Some("katazuke-instance"));
-    let game_days = issue(&ca, "katazuke-gameday", None);
-    let directory = tempfile::tempdir().unwrap();
-    for (file, pem) in [
-        ("ca.crt", authority),
-        ("tls.crt", &instance.0),
-        ("tls.key", &instance.1),
-        ("gameday.crt", &game_days.0),
-    ] {
-        fs::write(directory.path().join(file), pem).unwrap();
-    }
-    let [api, probes] = free_addresses("127.0.79.2");
-    let arguments = format!(
-        "agent run --instance shop-0 --cluster-uid test --server-id 1 --advertise {ip} \
-         --bind {ip} --agent-port {} --probe-port {} --mysqld ./absent --datadir ./data \
-         --agent-dir ./agent --run-dir ./run --config-dir . --tls-dir . --app-dir . --tmp-dir .",
-        api.port(),
-        probes.port(),
-        ip = api.ip(),
-    );
-    let mut agent = Process::start(directory.path(), &arguments);
-    agent.assert_routes("agent-probes", probes);
+    use super::*;
 
-    for (listener, (certificate, key)) in &[
-        ("agent-for-operator", issue(&ca, "katazuke-operator", None)),
-        (
-            "agent-for-peers",
-            issue(&ca, "shop-1", Some("katazuke-instance")),
-        ),
-        ("agent-for-gameday", game_days),
-        (
-            "agent-for-proxies",
-            issue(&ca, "shop-proxy", Some("katazuke-proxy")),
-        ),
-    ] {
-        let credentials = dial::TlsCredentials {
-            ca: authority,
-            certificate,
-            key,
-        };
-        let check = assert_tls_routes(listener, api, credentials);
-        tokio::time::timeout(TIMEOUT, check).await.expect(listener);
-    }
-}
-
-async fn assert_tls_routes(
-    listener: &str,
-    address: SocketAddr,
-    credentials: dial::TlsCredentials<'_>,
-) {
-    let tls = dial::tls_client_config(credentials).unwrap();
-    let connection = loop {
-        match dial::connect(&dial::TcpTlsDialer, address, "shop-0", tls.clone()).await {
-            // `connect` allows one second; the caller's deadline applies instead.
-            Err(DialError::Timeout(_)) => {}
-            result => break result.unwrap(),
+    /// Returns a certificate and its key.
+    fn issue(
+        ca: &CertifiedIssuer<'_, KeyPair>,
+        name: &str,
+        organization: Option<&str>,
+    ) -> (String, String) {
+        let key = KeyPair::generate().unwrap();
+        let mut params = CertificateParams::new([name.to_owned()]).unwrap();
+        params.distinguished_name.push(DnType::CommonName, name);
+        if let Some(organization) = organization {
+            params
+                .distinguished_name
+                .push(DnType::OrganizationName, organization);
         }
-    };
-    for (method, path, body, expected) in routes(listener) {
-        let response = match method.as_str() {
-            "GET" => connection.get(&path).await.map(drop),
-            "POST" => connection.post::<_, Value>(&path, &body).await.map(drop),
-            other => panic!("unsupported method {other}"),
+        (
+            params.signed_by(&key, ca).unwrap().pem(),
+            key.serialize_pem(),
+        )
+    }
+
+    #[tokio::test]
+    async fn agent_routes_match_baseline() {
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let authority = &ca.pem();
+        let instance = issue(&ca, "shop-0", Some("katazuke-instance"));
+        let game_days = issue(&ca, "katazuke-gameday", None);
+        let directory = tempfile::tempdir().unwrap();
+        for (file, pem) in [
+            ("ca.crt", authority),
+            ("tls.crt", &instance.0),
+            ("tls.key", &instance.1),
+            ("gameday.crt", &game_days.0),
+        ] {
+            fs::write(directory.path().join(file), pem).unwrap();
+        }
+        let [api, probes] = free_addresses("127.0.79.2");
+        let arguments = format!(
+            "agent run --instance shop-0 --cluster-uid test --server-id 1 --advertise {ip} \
+             --bind {ip} --agent-port {} --probe-port {} --mysqld ./absent --datadir ./data \
+             --agent-dir ./agent --run-dir ./run --config-dir . --tls-dir . --app-dir . --tmp-dir .",
+            api.port(),
+            probes.port(),
+            ip = api.ip(),
+        );
+        let mut agent = Process::start(directory.path(), &arguments);
+        agent.assert_routes("agent-probes", probes);
+
+        for (listener, (certificate, key)) in &[
+            ("agent-for-operator", issue(&ca, "katazuke-operator", None)),
+            (
+                "agent-for-peers",
+                issue(&ca, "shop-1", Some("katazuke-instance")),
+            ),
+            ("agent-for-gameday", game_days),
+            (
+                "agent-for-proxies",
+                issue(&ca, "shop-proxy", Some("katazuke-proxy")),
+            ),
+        ] {
+            let credentials = dial::TlsCredentials {
+                ca: authority,
+                certificate,
+                key,
+            };
+            let check = assert_tls_routes(listener, api, credentials);
+            tokio::time::timeout(TIMEOUT, check).await.expect(listener);
+        }
+    }
+
+    async fn assert_tls_routes(
+        listener: &str,
+        address: SocketAddr,
+        credentials: dial::TlsCredentials<'_>,
+    ) {
+        let tls = dial::tls_client_config(credentials).unwrap();
+        let connection = loop {
+            match dial::connect(&dial::TcpTlsDialer, address, "shop-0", tls.clone()).await {
+                // `connect` allows one second; the caller's deadline applies instead.
+                Err(DialError::Timeout(_)) => {}
+                result => break result.unwrap(),
+            }
         };
-        let status = match response {
-            Ok(()) => 200,
-            Err(DialError::Status { status, .. }) => status.as_u16(),
-            Err(error) => panic!("{listener}: {method} {path}: {error}"),
-        };
-        assert_eq!(status, expected, "{listener}: {method} {path}");
+        for (method, path, body, expected) in routes(listener) {
+            let response = match method.as_str() {
+                "GET" => connection.get(&path).await.map(drop),
+                "POST" => connection.post::<_, Value>(&path, &body).await.map(drop),
+                other => panic!("unsupported method {other}"),
+            };
+            let status = match response {
+                Ok(()) => 200,
+                Err(DialError::Status { status, .. }) => status.as_u16(),
+                Err(error) => panic!("{listener}: {method} {path}: {error}"),
+            };
+            assert_eq!(status, expected, "{listener}: {method} {path}");
+        }
     }
 }

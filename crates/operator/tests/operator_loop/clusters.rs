@@ -58,7 +58,7 @@ pub(crate) async fn assert_idle(env: &TestEnv) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn connects_to_agent_over_tls() {
-    let env = TlsTestEnv::start(1);
+    let env = TlsTestEnv::start().await;
     env.create_cluster("shop");
     env.wait_until_healthy("shop").await;
 }

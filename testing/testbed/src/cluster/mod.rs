@@ -10,7 +10,6 @@ mod addons;
 mod audit;
 mod certificates;
 mod cgroup;
-mod cgroup_v2;
 mod client_host;
 mod control_plane;
 mod error;
@@ -18,7 +17,6 @@ mod faults;
 pub mod guest;
 mod handle;
 mod host_changes;
-mod kernel;
 mod latency;
 mod layout;
 mod leftovers;
@@ -26,8 +24,11 @@ mod limits;
 mod network;
 mod node;
 mod ownership;
+#[cfg(target_os = "linux")]
+mod packet_queue;
 mod process;
 mod ready;
+mod registry;
 mod simulated_pods;
 mod teardown;
 mod up;
@@ -36,12 +37,18 @@ pub use audit::{AuditDeletion, AuditEvent, AuditLog, AuditPreconditions};
 pub use error::ClusterError;
 pub use faults::{LinkCut, Node};
 pub use handle::{ApiProxyConfig, Cluster};
-pub use kernel::prepare_kernel;
-pub use latency::delay_packets;
 pub use layout::CLIENT_ADDRESS;
 pub use layout::{CLIENT_NAMESPACE, NODES_MAX, STORAGE_CLASS};
 pub use leftovers::{HostSnapshot, Leftovers, leftovers};
 pub use limits::{limit_memory, limit_write_iops};
+#[cfg(target_os = "linux")]
+pub use packet_queue::delay_packets;
+pub use registry::Registry;
 pub use simulated_pods::SIMULATED_POD_NETWORK;
 pub use teardown::down;
 pub use up::{ExistingClusterPolicy, UpOptions, up};
+
+#[cfg(not(target_os = "linux"))]
+pub fn delay_packets() -> std::io::Result<()> {
+    Err(std::io::Error::other("delaying packets needs Linux"))
+}

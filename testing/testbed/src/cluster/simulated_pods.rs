@@ -2,9 +2,9 @@
 //! listener there serves them all.
 
 use std::fs::File;
+use std::io;
 use std::net::Ipv4Addr;
 
-use nix::sched::{CloneFlags, setns};
 use tokio::net::TcpSocket;
 
 use crate::host::{HostError, command_killed_with_parent, run};
@@ -26,7 +26,7 @@ impl Cluster {
         let path = self.client_namespace();
         // setns affects only the calling thread, and a socket stays in its namespace.
         let create = || {
-            setns(File::open(&path)?, CloneFlags::CLONE_NEWNET)?;
+            enter_network_namespace(&File::open(&path)?)?;
             TcpSocket::new_v4()
         };
         let socket = std::thread::scope(|scope| scope.spawn(create).join())
@@ -37,6 +37,17 @@ impl Cluster {
             source,
         })?)
     }
+}
+
+#[cfg(target_os = "linux")]
+fn enter_network_namespace(namespace: &File) -> io::Result<()> {
+    use nix::sched::{CloneFlags, setns};
+    Ok(setns(namespace, CloneFlags::CLONE_NEWNET)?)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn enter_network_namespace(_namespace: &File) -> io::Result<()> {
+    Err(io::Error::other("network namespaces need Linux"))
 }
 
 fn replace_route(namespace: &str, route: &[&str]) -> Result<(), HostError> {

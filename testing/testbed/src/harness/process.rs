@@ -4,13 +4,15 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use k8s_openapi::api::core::v1::Pod;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use rustix::fs::{FallocateFlags, fallocate, fstat, major, minor, statvfs};
+use rustix::io::Errno;
 
 use super::{HarnessError, TestHarness};
 use crate::cluster::{limit_memory, limit_write_iops};
@@ -142,38 +144,34 @@ impl DataVolume {
 
     /// Flushes the file system to disk.
     pub fn sync(&self) -> Result<(), HarnessError> {
-        let path = self.path();
-        let failed = |source: nix::Error| file_error("sync", &path, source.into());
-        nix::unistd::syncfs(&self.folder).map_err(failed)
+        #[cfg(target_os = "linux")]
+        let synced = rustix::fs::syncfs(&self.folder);
+        #[cfg(not(target_os = "linux"))]
+        let synced = Err(Errno::NOSYS);
+        synced.map_err(|source| file_error("sync", &self.path(), source.into()))
     }
 
     /// `major:minor` of the device that it is on.
     pub fn device(&self) -> Result<String, HarnessError> {
         let path = self.path();
-        let failed = |source| file_error("stat", &path, source);
-        let device = self.folder.metadata().map_err(failed)?.dev();
-        let major = nix::sys::stat::major(device);
-        let minor = nix::sys::stat::minor(device);
-        Ok(format!("{major}:{minor}"))
+        let failed = |source: Errno| file_error("stat", &path, source.into());
+        let device = fstat(&self.folder).map_err(failed)?.st_dev;
+        Ok(format!("{}:{}", major(device), minor(device)))
     }
 
     /// Fills the volume until only `bytes_left` bytes are free.
     pub fn fill_leaving(&self, bytes_left: u64) -> Result<(), HarnessError> {
         let path = self.path().join(FILLER_FILE);
         let failed = |source| file_error("fill", &path, source);
-        let free =
-            nix::sys::statvfs::statvfs(&self.path()).map_err(|source| failed(source.into()))?;
-        let free = free.blocks_available() * free.fragment_size();
+        let free = statvfs(self.path()).map_err(|source| failed(source.into()))?;
+        let free = free.f_bavail * free.f_frsize;
         let ballast = File::create(&path).map_err(failed)?;
         // mysqld writes on meanwhile: a little less, until it fits.
-        let sizes = (0..=MAX_FILL_RETRIES).map(|step| {
-            let size = free.saturating_sub(bytes_left + step * FILL_RETRY_STEP_BYTES);
-            i64::try_from(size).unwrap_or(i64::MAX)
-        });
         let mut result = Ok(());
-        for size in sizes {
-            result = nix::fcntl::posix_fallocate(&ballast, 0, size);
-            if result != Err(nix::Error::ENOSPC) {
+        for step in 0..=MAX_FILL_RETRIES {
+            let size = free.saturating_sub(bytes_left + step * FILL_RETRY_STEP_BYTES);
+            result = fallocate(&ballast, FallocateFlags::empty(), 0, size);
+            if result != Err(Errno::NOSPC) {
                 break;
             }
         }
@@ -304,6 +302,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn truncates_relay_log_and_wipes_volume() {
         let folder = tempfile::tempdir().unwrap();
         std::fs::create_dir_all(folder.path().join("data/sub")).unwrap();

@@ -2,10 +2,9 @@
 
 use std::{fs::File, io, os::unix::fs::MetadataExt, path::Path};
 
-use nix::{
-    errno::Errno,
-    fcntl::{FallocateFlags, fallocate},
-    sys::statvfs::statvfs,
+use rustix::{
+    fs::{FallocateFlags, fallocate, statvfs},
+    io::Errno,
 };
 
 use crate::error::{CommandError, failed_to};
@@ -13,7 +12,7 @@ use crate::options::Options;
 use crate::volume::durable;
 
 /// Smallest allocation attempted when space runs out.
-const MIN_CHUNK_BYTES: i64 = 4096;
+const MIN_CHUNK_BYTES: u64 = 4096;
 /// Provisioners round sizes up. A file system that exceeds the requested size by more than this
 /// factor is assumed to be shared.
 const MAX_SIZE_FACTOR: u64 = 2;
@@ -32,9 +31,9 @@ pub(super) fn fill_volume(
         return Err(CommandError::wrong_state(message));
     }
     let stat = statvfs(&options.agent_dir).map_err(|errno| io(errno.into()))?;
-    let bytes = |blocks: u64| blocks * stat.fragment_size();
-    let all = bytes(stat.blocks());
-    let free = bytes(stat.blocks_available());
+    let bytes = |blocks: u64| blocks * stat.f_frsize;
+    let all = bytes(stat.f_blocks);
+    let free = bytes(stat.f_bavail);
     if all > volume_bytes.saturating_mul(MAX_SIZE_FACTOR) {
         return Err(CommandError::wrong_state(format!(
             "the PVC requests {volume_bytes} bytes but its file system has {all}, so it may be \
@@ -50,19 +49,19 @@ pub(super) fn fill_volume(
         )));
     }
     let file = File::create(options.ballast_path()).map_err(io)?;
-    allocate(&file, i64::try_from(desired).unwrap_or(i64::MAX)).map_err(io)
+    allocate(&file, desired).map_err(io)
 }
 
 /// Allocates as much as possible. The file system needs some of its free space for metadata.
-fn allocate(file: &File, desired: i64) -> io::Result<()> {
+fn allocate(file: &File, desired: u64) -> io::Result<()> {
     let mut allocated = 0;
     let mut chunk = desired;
     while allocated < desired && chunk >= MIN_CHUNK_BYTES {
         chunk = chunk.min(desired - allocated);
         match fallocate(file, FallocateFlags::empty(), allocated, chunk) {
             Ok(()) => allocated += chunk,
-            Err(Errno::ENOSPC) => chunk /= 2,
-            Err(Errno::EINTR) => {}
+            Err(Errno::NOSPC) => chunk /= 2,
+            Err(Errno::INTR) => {}
             Err(errno) => return Err(errno.into()),
         }
     }

@@ -10,7 +10,6 @@ use std::{
 
 use nix::{
     errno::Errno,
-    fcntl::{FallocateFlags, fallocate},
     unistd::{Whence, lseek},
 };
 
@@ -92,7 +91,7 @@ impl FileTailer {
             return;
         }
         if self.can_punch_holes {
-            match self.punch_hole() {
+            match punch_hole(&self.file, self.freed, self.read - self.freed) {
                 Ok(()) => {
                     self.freed = self.read;
                     return;
@@ -113,18 +112,22 @@ impl FileTailer {
             (self.read, self.freed) = (0, 0);
         }
     }
+}
 
-    fn punch_hole(&self) -> io::Result<()> {
-        let offset = |bytes: u64| i64::try_from(bytes).map_err(io::Error::other);
-        let flags = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
-        let begin = self.freed;
-        let length = self.read - self.freed;
-        fallocate(&self.file, flags, offset(begin)?, offset(length)?)?;
-        Ok(())
-    }
+#[cfg(target_os = "linux")]
+fn punch_hole(file: &File, offset: u64, length: u64) -> io::Result<()> {
+    use rustix::fs::{FallocateFlags, fallocate};
+    let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+    Ok(fallocate(file, flags, offset, length)?)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn punch_hole(_file: &File, _offset: u64, _length: u64) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
 }
 
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
     use std::io::Write;
 

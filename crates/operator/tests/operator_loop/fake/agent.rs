@@ -2,7 +2,6 @@
 //! instance.
 
 use std::convert::Infallible;
-use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -43,9 +42,8 @@ impl FakeAgent {
     }
 
     /// Serves until the tokio runtime shuts down.
-    pub(crate) async fn run(self, address: SocketAddr, certificates: Certificates) {
+    pub(crate) async fn run(self, listener: TcpListener, certificates: Certificates) {
         let acceptor = TlsAcceptor::from(certificates.server_config().unwrap());
-        let listener = TcpListener::bind(address).await.unwrap();
         loop {
             let (tcp, _) = listener.accept().await.unwrap();
             let Ok(stream) = acceptor.accept(tcp).await else {

@@ -1,11 +1,11 @@
-//! Runs the operator in real time against the fake API server. Each Pod gets a loopback address and
-//! a fake agent with real TLS.
+//! Runs the operator in real time against the fake API server. Its only Pod has a fake agent with
+//! real TLS on loopback.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use dial::TcpTlsDialer;
+use dial::{DialFuture, Dialer, TcpTlsDialer};
 use fake_agent::Certificates;
 use fake_api::crash::CrashInjector;
 use fake_api::{ApiConnection, FakeApi};
@@ -14,12 +14,17 @@ use leader::{CurrentTerm, LeaderOnlyLayer, LeaderTerm};
 use operator::faults::FaultAllowlist;
 use operator::metrics::Metrics;
 use operator::{Dependencies, Options, run_with};
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
 use serde_json::{Value, json};
+use tokio::net::TcpListener;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::agent::FakeAgent;
 use super::test_env::GROUP;
+
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 pub(crate) struct TlsTestEnv {
     pub(crate) api: FakeApi,
@@ -27,8 +32,8 @@ pub(crate) struct TlsTestEnv {
 }
 
 impl TlsTestEnv {
-    /// `net` is the third octet of the Pod IPs and must be unique per test.
-    pub(crate) fn start(net: u8) -> Self {
+    pub(crate) async fn start() -> Self {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         let env = Self {
             api: FakeApi::default(),
             stop: CancellationToken::new(),
@@ -50,7 +55,7 @@ impl TlsTestEnv {
                 .with_layer(&leader_only)
                 .build(),
             fault_injector: None,
-            dialer: Arc::new(TcpTlsDialer),
+            dialer: Arc::new(PortMapping(listener.local_addr().unwrap().port())),
             clock: Arc::new(jiff::Timestamp::now),
             level: logs::subscriber(&logs::LogOptions::default(), std::io::sink).1,
         };
@@ -74,7 +79,7 @@ impl TlsTestEnv {
                 .await
                 .unwrap();
         });
-        tokio::spawn(run_kubelet(env.api.clone(), net));
+        tokio::spawn(run_kubelet(env.api.clone(), listener));
         env
     }
 
@@ -101,10 +106,7 @@ impl TlsTestEnv {
             if cluster["status"]["situation"] == "Healthy" {
                 return;
             }
-            assert!(
-                started_at.elapsed() < Duration::from_secs(90),
-                "{cluster:#}"
-            );
+            assert!(started_at.elapsed() < TIMEOUT, "{cluster:#}");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
@@ -116,31 +118,40 @@ impl Drop for TlsTestEnv {
     }
 }
 
-/// Starts each new Pod once its TLS Secret exists.
-async fn run_kubelet(api: FakeApi, net: u8) {
-    let mut host = 10;
-    loop {
+/// Maps the agent's fixed port, which may be in use on this machine, to that of the fake agent.
+struct PortMapping(u16);
+
+impl Dialer for PortMapping {
+    fn dial(
+        &self,
+        address: SocketAddr,
+        name: ServerName<'static>,
+        tls: Arc<ClientConfig>,
+    ) -> DialFuture {
+        assert_eq!(address.port(), wire::layout::AGENT_PORT);
+        TcpTlsDialer.dial(SocketAddr::new(address.ip(), self.0), name, tls)
+    }
+}
+
+/// Starts the first Pod once its TLS Secret exists.
+async fn run_kubelet(api: FakeApi, listener: TcpListener) {
+    let deadline = Instant::now() + TIMEOUT;
+    while Instant::now() < deadline {
         tokio::time::sleep(Duration::from_millis(20)).await;
         for pod in api.all("pods") {
             let name = pod["metadata"]["name"].as_str().unwrap().to_owned();
-            if !pod["status"]["podIP"].is_null() {
-                continue;
-            }
             let (cluster, ordinal) = name.rsplit_once('-').unwrap();
             let Some(secret) = api.get("secrets", "db", &format!("{cluster}-tls-{ordinal}")) else {
                 continue;
             };
-            host += 1;
-            let ip = Ipv4Addr::new(127, 0, net, host);
             let owner = pod["metadata"]["ownerReferences"][0]["uid"]
                 .as_str()
                 .unwrap();
             let agent = FakeAgent::new(&name, owner);
-            let address = SocketAddr::new(IpAddr::V4(ip), wire::layout::AGENT_PORT);
-            tokio::spawn(agent.run(address, certificates(&secret)));
             api.change("pods", &name, |pod| {
-                pod["status"] = json!({"podIP": ip.to_string(), "phase": "Running"});
+                pod["status"] = json!({"podIP": "127.0.0.1", "phase": "Running"});
             });
+            return agent.run(listener, certificates(&secret)).await;
         }
     }
 }
