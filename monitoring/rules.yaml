@@ -14,6 +14,12 @@ groups:
       max by (namespace, cluster) (
         last_over_time(katazuke_cluster_situation{situation=~"Deleting|Offline|Paused"}[90s])
       )
+  # A new cluster that is neither blocked nor stalled. Copying its data can take hours.
+  - record: katazuke:cluster_progressing
+    expr: |
+      max by (namespace, cluster) (
+        last_over_time(katazuke_cluster_condition{condition="Progressing",status="True"}[90s])
+      ) == 1
   # False conditions, excluding intentional downtime.
   - record: katazuke:cluster_condition_false
     expr: |
@@ -36,6 +42,7 @@ groups:
       )
       unless on (namespace, cluster)
         katazuke_cluster_situation{situation=~"AckedDataMissing|AckedDataUncertain|ApplierBroken|Blocked|Bootstrapping|Diverged"}
+      unless on (namespace, cluster) katazuke:cluster_progressing
       unless on (namespace, cluster) (
         katazuke_cluster_situation{situation="PrimaryUnclear"}
         and on (namespace, cluster) katazuke_agent_mysqld_read_only == 0
@@ -101,6 +108,7 @@ groups:
   - alert: KatazukeNotDurable
     expr: |
       katazuke:cluster_condition_false{condition="Durable"}
+      unless on (namespace, cluster) katazuke:cluster_progressing
       unless on (namespace, cluster) katazuke_cluster_situation{situation="Bootstrapping"}
     for: 15m
     labels:
@@ -118,6 +126,7 @@ groups:
   - alert: KatazukeFailoverImpossible
     expr: |
       katazuke:cluster_condition_false{condition="FailoverPossible"}
+      unless on (namespace, cluster) katazuke:cluster_progressing
       and on (namespace, cluster) katazuke_cluster_acknowledgements > 0
       unless on (namespace, cluster) katazuke_cluster_situation{situation="PrimaryUnclear"}
     for: 15m
@@ -166,6 +175,7 @@ groups:
   - alert: KatazukeClusterUnhealthy
     expr: |
       katazuke:cluster_condition_false{condition="Healthy"}
+      unless on (namespace, cluster) katazuke:cluster_progressing
       unless on (namespace, cluster) katazuke_cluster_situation{situation="PrimaryUnclear"}
     for: 1h
     labels:
@@ -447,6 +457,7 @@ groups:
   - alert: KatazukeBackupFailed
     expr: |
       katazuke:backup_condition_false{condition="BackedUp"}
+      unless on (namespace, cluster) katazuke:cluster_progressing
       unless on (namespace, cluster) katazuke:cluster_planned
     for: 1h
     labels:

@@ -107,6 +107,20 @@ tests:
     - {labels: '{alertname="KatazukeDiskNearlyFull",namespace="db",cluster="fills"}', value: 1}
   - {expr: *firing, eval_time: 40m}
 
+- name: a long creation alerts only when it stalls
+  interval: 1m
+  input_series:
+  - {series: 'katazuke_cluster_condition{namespace="db",cluster="new",condition="Available",status="False"}', values: '1x130'}
+  - {series: 'katazuke_cluster_condition{namespace="db",cluster="new",condition="Healthy",status="False"}', values: '1x130'}
+  - {series: 'katazuke_cluster_condition{namespace="db",cluster="new",condition="Durable",status="False"}', values: '1x130'}
+  - {series: 'katazuke_cluster_condition{namespace="db",cluster="new",condition="Progressing",status="True"}', values: '1x119 0x10'}
+  - {series: 'katazuke_leading', values: '1x130'}
+  promql_expr_test:
+  - {expr: *firing, eval_time: 119m}
+  - expr: *firing
+    eval_time: 123m
+    exp_samples: [{labels: '{alertname="KatazukeWritesUnavailable",namespace="db",cluster="new"}', value: 1}]
+
 - name: reduced durability, impossible failover and an unhealthy hour warn
   interval: 1m
   input_series:

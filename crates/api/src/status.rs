@@ -211,6 +211,9 @@ pub struct RetainedVolume {
     pub delete_after: Option<Time>,
 }
 
+/// The condition type that exists only while a new cluster is being created.
+pub const PROGRESSING: &str = "Progressing";
+
 /// Whether this condition type is False in normal operation.
 pub fn has_negative_polarity(kind: &str) -> bool {
     matches!(kind, "FieldConflict" | "Paused" | "ReconcileUnstable")

@@ -16,12 +16,14 @@ use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
-use server::{option_file::OptionFile, session::SESSION_SETTINGS, temporary, time_zones};
+use server::{
+    error_log::Errors, option_file::OptionFile, session::SESSION_SETTINGS, temporary, time_zones,
+};
 use tokio::{
     process::{Child, Command},
     time::sleep,
 };
-use wire::{layout, quote};
+use wire::{layout, quote, system_databases::SYSTEM_DATABASES_SQL};
 
 use crate::{
     BackupError,
@@ -32,8 +34,6 @@ use crate::{
     origin::{self, Origin, Settings},
 };
 
-/// SQL list of the schemas that belong to MySQL.
-pub(crate) const SYSTEM_SCHEMAS: &str = "('mysql','sys','performance_schema','information_schema')";
 /// Exists only while the server runs, and is reachable only through the socket.
 const USER: &str = "katazuke_temporary";
 const CONNECT_RETRY_INTERVAL: Duration = Duration::from_millis(20);
@@ -268,13 +268,8 @@ fn exited(status: io::Result<std::process::ExitStatus>, error_log: &Path) -> Bac
     let status = status.map_or_else(|error| error.to_string(), |status| status.to_string());
     let log = fs::read(error_log).unwrap_or_default();
     let log = String::from_utf8_lossy(&log);
-    let errors: Vec<&str> = log
-        .lines()
-        .filter_map(|line| line.split_once("[ERROR] "))
-        .map(|(_, text)| text)
-        .take(4)
-        .collect();
-    let errors = errors.join(" ");
+    let errors = Errors::from_log(&log).summary();
+    let errors = errors.as_deref().unwrap_or("mysqld logged no error");
     let log = log.to_lowercase();
     let is_short_of = |cause: &str| log.contains(cause);
     if is_rejected && !RESOURCE_ERRORS.into_iter().any(is_short_of) {
@@ -364,7 +359,7 @@ impl Server {
     ) -> Result<Vec<String>, BackupError> {
         let statement = format!(
             "SELECT table_schema, table_name FROM information_schema.tables \
-             WHERE engine={} AND table_schema NOT IN {SYSTEM_SCHEMAS}",
+             WHERE engine={} AND table_schema NOT IN {SYSTEM_DATABASES_SQL}",
             quote::literal(engine)
         );
         let rows: Vec<(String, String)> = self.query(&statement).await?;

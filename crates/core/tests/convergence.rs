@@ -11,6 +11,7 @@
 
 mod world;
 
+use katazuke_core::requests::approval::{self, ApprovalKind};
 use katazuke_core::waits::WaitTimers;
 use katazuke_core::{Situation, judge, notation, plan};
 use world::ClusterModel;
@@ -76,6 +77,34 @@ fn lost_node_fails_over_after_timeout_and_rejoins() {
     world.write(5);
     world.return_node(old);
     world.run_until_healthy();
+}
+
+#[test]
+fn the_advice_in_the_status_replaces_nodes_that_never_return() {
+    for (replicas, lost) in [
+        (3, &[2][..]),
+        (3, &[0]),
+        (3, &[1, 2]),
+        (2, &[1]),
+        (2, &[0]),
+        (5, &[0, 1]),
+    ] {
+        let mut world = ClusterModel::healthy(replicas);
+        world.write(5);
+        for ordinal in lost {
+            world.lose_node(*ordinal);
+        }
+        let says = |world: &ClusterModel, text: &str| judge(&world.observed).why.contains(text);
+        for ordinal in lost {
+            world.run_until(|it| says(it, &format!("If the node of shop-{ordinal} will not")));
+            world.delete_node(*ordinal);
+            world.run_until(|it| says(it, &format!("katazuke rebuild shop shop-{ordinal} ")));
+            let value = format!("instance=shop-{ordinal} volume=claim-{ordinal}-0");
+            world.observed.approvals = vec![approval::parse("shop", ApprovalKind::Rebuild, &value)];
+            world.run(30);
+        }
+        world.run_until_healthy();
+    }
 }
 
 #[test]

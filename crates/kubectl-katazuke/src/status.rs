@@ -19,6 +19,7 @@ use crate::error::PluginError;
 use crate::exit::ExitStatus;
 use crate::explain::words::{describe_action, is_action};
 use crate::explain::{self, ExplainResponse};
+use crate::fleet::lifecycle::creation_progress;
 use crate::text::{self, ColorMode, Severity, format_table, or_dash, printable};
 use crate::timeline::latest_abort;
 
@@ -203,8 +204,8 @@ fn health_severity(resource: &MySQLCluster) -> Severity {
     let is_true = |kind| find_condition(resource, kind).is_some_and(|it| it.status == "True");
     match (is_true("Healthy"), is_true("Available")) {
         (true, _) => Severity::Normal,
-        (false, true) => Severity::Warning,
-        (false, false) => Severity::Error,
+        (false, false) if creation_progress(resource).is_none() => Severity::Error,
+        (false, _) => Severity::Warning,
     }
 }
 

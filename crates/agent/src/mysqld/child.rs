@@ -25,6 +25,7 @@ use tokio::{
     sync::watch,
 };
 
+use crate::error::CommandError;
 use crate::mysqld::error_log::ErrorLog;
 use crate::util::lock;
 use crate::volume::durable;
@@ -155,6 +156,14 @@ impl ChildProcess {
             // The reaper has stopped because the agent is exiting.
             Err(_) => ChildExitStatus::default(),
         }
+    }
+
+    /// Waits for the exit, and describes it as a failure of `name` with the cause from its log.
+    pub(crate) async fn failure(&self, name: &str) -> CommandError {
+        let exit_status = self.wait().await;
+        let cause = self.log.exit_cause().await;
+        let cause = cause.as_deref().unwrap_or("no error was logged");
+        CommandError::Failed(format!("{name} failed ({exit_status}): {cause}"))
     }
 
     /// Sends a signal, unless the child was reaped and its PID may have been reused.

@@ -71,11 +71,12 @@ pub(crate) async fn run_validation(
         child.kill().await;
         return Err(CommandError::failed("mysqld --validate-config timed out"));
     };
-    child.log.read_to_end().await;
+    let cause = child.log.exit_cause().await;
     // An invalid value for a `loose_` plugin option logs an error, but mysqld exits with 0.
-    let failed = (exit_status.code != Some(0))
-        .then(|| format!("mysqld --validate-config failed ({exit_status})"));
-    Ok(child.log.last_error().or(failed))
+    if exit_status.code == Some(0) && !child.log.has_error_line() {
+        return Ok(None);
+    }
+    Ok(cause.or_else(|| Some(format!("mysqld --validate-config failed ({exit_status})"))))
 }
 
 /// Checks settings that `--validate-config` cannot, because it loads no data or engines.

@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use server::error_log::{Errors, Line};
 use tokio::{
     sync::{Notify, watch},
     time::timeout,
@@ -17,39 +18,16 @@ use crate::util::lock;
 
 const EOF_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Follow-up errors that must not hide the root cause: "Aborting", an unusable new data directory,
-/// failed initialization of plugins, their options or the data dictionary, and an unknown plugin
-/// variable after an invalid value.
-const SECONDARY_ERROR_CODES: [&str; 6] = [
-    "MY-010119",
-    "MY-013455",
-    "MY-010168",
-    "MY-010746",
-    "MY-010020",
-    "MY-000067",
-];
-
 /// Logged on SHUTDOWN, SIGTERM and RESTART. From then on, waiting commits may succeed without an
 /// acknowledgement, even if the shutdown does not complete (fact 5).
 const SHUTDOWN_CODES: [&str; 2] = ["MY-013172", "MY-013171"];
-
-/// One line in mysqld's traditional format.
-#[derive(Debug, PartialEq, Eq)]
-struct ErrorLogLine<'a> {
-    mysqld_time: &'a str,
-    mysqld_thread: &'a str,
-    severity: &'a str,
-    code: &'a str,
-    subsystem: &'a str,
-    message: &'a str,
-}
 
 macro_rules! forward_line {
     ($level:ident, $line:ident) => {
         tracing::$level!(
             target: "mysqld",
-            mysqld_time = $line.mysqld_time,
-            mysqld_thread = $line.mysqld_thread,
+            mysqld_time = $line.time,
+            mysqld_thread = $line.thread,
             severity = $line.severity,
             code = $line.code,
             subsystem = $line.subsystem,
@@ -60,7 +38,7 @@ macro_rules! forward_line {
 
 #[derive(Debug, Clone)]
 pub(crate) struct ErrorLog {
-    last_error: Arc<Mutex<Option<String>>>,
+    errors: Arc<Mutex<Errors>>,
     shutdown: Arc<watch::Sender<bool>>,
     events: Arc<Notify>,
     at_eof: watch::Receiver<bool>,
@@ -71,7 +49,7 @@ impl ErrorLog {
     pub(crate) fn spawn_reader(stderr: Option<ChildStderr>) -> Self {
         let (end, at_eof) = watch::channel(false);
         let log = Self {
-            last_error: Arc::default(),
+            errors: Arc::default(),
             shutdown: Arc::new(watch::Sender::new(false)),
             events: Arc::default(),
             at_eof,
@@ -96,7 +74,7 @@ impl ErrorLog {
     }
 
     /// Waits for end of file, with a timeout because another process may still hold the pipe.
-    pub(crate) async fn read_to_end(&self) {
+    async fn read_to_end(&self) {
         let mut at_eof = self.at_eof.clone();
         if timeout(EOF_TIMEOUT, at_eof.wait_for(|at_eof| *at_eof))
             .await
@@ -106,9 +84,14 @@ impl ErrorLog {
         }
     }
 
-    /// The last line of severity ERROR.
-    pub(crate) fn last_error(&self) -> Option<String> {
-        lock(&self.last_error).clone()
+    /// Reads the rest of an exited process's log, and returns the errors that explain the exit.
+    pub(crate) async fn exit_cause(&self) -> Option<String> {
+        self.read_to_end().await;
+        lock(&self.errors).summary()
+    }
+
+    pub(crate) fn has_error_line(&self) -> bool {
+        lock(&self.errors).has_error_line()
     }
 
     pub(crate) fn shutdown_has_begun(&self) -> bool {
@@ -128,7 +111,8 @@ impl ErrorLog {
     }
 
     fn process_line(&self, text: &str) {
-        let Some(line) = parse(text) else {
+        lock(&self.errors).add_line(text);
+        let Some(line) = Line::parse(text) else {
             if !text.is_empty() {
                 tracing::info!(target: "mysqld", "{text}");
             }
@@ -141,60 +125,9 @@ impl ErrorLog {
             self.events.notify_one();
         }
         match line.severity {
-            "ERROR" => {
-                let mut last = lock(&self.last_error);
-                if last.is_none() || !SECONDARY_ERROR_CODES.contains(&line.code) {
-                    *last = Some(format!("{} {}", line.code, line.message));
-                }
-                forward_line!(error, line);
-            }
+            "ERROR" => forward_line!(error, line),
             "Warning" => forward_line!(warn, line),
             _ => forward_line!(info, line),
         }
-    }
-}
-
-/// `2026-11-30T16:26:12.476359Z 0 [System] [MY-015150] [Server] text`
-fn parse(text: &str) -> Option<ErrorLogLine<'_>> {
-    let (mysqld_time, rest) = text.split_once(' ')?;
-    let (mysqld_thread, rest) = rest.split_once(' ')?;
-    let (severity, rest) = rest.strip_prefix('[')?.split_once("] [")?;
-    let (code, rest) = rest.split_once("] [")?;
-    let (subsystem, message) = rest.split_once("] ")?;
-    Some(ErrorLogLine {
-        mysqld_time,
-        mysqld_thread,
-        severity,
-        code,
-        subsystem,
-        message,
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn parses_error_log_line() {
-        let line =
-            parse("2026-11-30T16:26:12.476359Z 0 [ERROR] [MY-010119] [Server] Aborting [now] x");
-        assert_eq!(
-            line,
-            Some(ErrorLogLine {
-                mysqld_time: "2026-11-30T16:26:12.476359Z",
-                mysqld_thread: "0",
-                severity: "ERROR",
-                code: "MY-010119",
-                subsystem: "Server",
-                message: "Aborting [now] x"
-            })
-        );
-    }
-
-    #[test]
-    fn does_not_parse_other_formats() {
-        assert_eq!(parse("mysqld: Can't open file"), None);
-        assert_eq!(parse(""), None);
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::child::{ChildExitStatus, ChildProcess};
+use super::child::ChildProcess;
 use super::{init_file, settings};
 use crate::error::{CommandError, failed_to};
 use crate::mysqld::child::ProcessManager;
@@ -61,7 +61,7 @@ impl TemporaryServer {
         };
         let session = tokio::select! {
             session = connecting => session,
-            exit_status = self.child.wait() => return Err(self.exit_error(exit_status)),
+            error = self.failure() => return Err(error),
             () = sleep(START_TIMEOUT) => return Err(SqlError::LoginTimeout.into()),
         };
         let removed = durable::remove_file(&self.login.socket.with_extension("sql"));
@@ -69,10 +69,8 @@ impl TemporaryServer {
         Ok(session)
     }
 
-    pub(crate) fn exit_error(&self, exit_status: ChildExitStatus) -> CommandError {
-        let error = self.child.log.last_error().unwrap_or_default();
-        CommandError::Failed(format!(
-            "the temporary server exited ({exit_status}): {error}"
-        ))
+    /// Waits for the server to exit, and returns the cause.
+    pub(crate) async fn failure(&self) -> CommandError {
+        self.child.failure("the temporary server").await
     }
 }

@@ -114,7 +114,7 @@ async fn clone_into_directory(
     tokio::select! {
         done = clone_with_retry(job_slot, &mut session, &statement) => done,
         stalled = watch_progress(job_slot, &mut progress) => Err(stalled),
-        exit_status = recipient.child.wait() => Err(recipient.exit_error(exit_status)),
+        _ = recipient.child.wait() => Err(recipient.failure().await),
     }
 }
 

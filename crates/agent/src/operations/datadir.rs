@@ -49,16 +49,8 @@ pub(crate) async fn ensure_preinitialized_dir(agent: &Agent) -> Result<(), Comma
         .children
         .spawn(&mut command)
         .map_err(failed_to("start mysqld --initialize-insecure"))?;
-    let exit_status = child.wait().await;
-    if exit_status.code != Some(0) {
-        child.log.read_to_end().await;
-        let reason = child
-            .log
-            .last_error()
-            .unwrap_or_else(|| "no error was logged".to_owned());
-        return Err(CommandError::Failed(format!(
-            "mysqld --initialize-insecure failed ({exit_status}): {reason}"
-        )));
+    if child.wait().await.code != Some(0) {
+        return Err(child.failure("mysqld --initialize-insecure").await);
     }
     tracing::info!(
         milliseconds = started.elapsed().as_millis(),

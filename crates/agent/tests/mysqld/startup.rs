@@ -59,6 +59,45 @@ async fn invalid_config_counts_failed_starts_without_looping() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_failed_initialization_reports_its_first_error() {
+    let cluster = Cluster::start_empty(1).await;
+    cluster.instances[0]
+        .append_to_my_cnf("character_set_server=utf8mb4\ncollation_server=latin1_bin");
+    cluster.send(0, Command::Initialise).await;
+    let state = cluster
+        .wait_for_state(0, "the failure", |state| state.job_failure.is_some())
+        .await;
+    let message = state.job_failure.unwrap();
+    let cause = "'latin1_bin' is not valid for CHARACTER SET 'utf8mb4'";
+    assert!(message.ends_with(cause), "{message}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_start_reports_its_own_cause() {
+    let cluster = Cluster::start_empty(1).await;
+    cluster.initialize().await;
+    let fail = async |attempt: u32, settings: &str| {
+        cluster.instances[0].append_to_my_cnf(settings);
+        cluster.execute(0, Command::Boot).await;
+        let message = |state: &wire::AgentState| {
+            let MysqldState::Gated { last_exit } = state.mysqld.clone() else {
+                return None;
+            };
+            last_exit.filter(|it| it.failed_starts == attempt)?.message
+        };
+        let failed = cluster.wait_for_state(0, "a failed start", |it| message(it).is_some());
+        message(&failed.await).unwrap()
+    };
+    // mysqld logs errors for the missing plugins, but would start without them.
+    let first = fail(1, "plugin_load_add=a.so;b.so;c.so\nno_such_variable=1").await;
+    assert!(first.ends_with("'no_such_variable=1'"), "{first}");
+    // Several errors follow this one.
+    let second = fail(2, "innodb_page_size=8192").await;
+    assert!(second.contains("page size"), "{second}");
+    assert!(!second.contains("no_such_variable"), "{second}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn restarts_with_last_working_config() {
     let mut cluster = Cluster::start_writable(1).await;
     cluster.instances[0].append_to_my_cnf("no_such_variable=1");

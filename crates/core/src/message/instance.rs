@@ -8,8 +8,8 @@ use super::{NO_ERROR_LOGGED, Render, applier_lock, optional, primary_name, termi
 use crate::differences::repair::is_protected;
 use crate::observed::{Observed, RebuildPolicy};
 use crate::reason::{
-    ContactFailure, FailedStarts, InstanceReason, LagEffect, PodFailure, RollbackBlocker,
-    TransientState, TruncationBlocker,
+    ContactFailure, FailedStarts, InstanceReason, LagEffect, LostNodeRemedy, PodFailure,
+    RollbackBlocker, TransientState, TruncationBlocker,
 };
 use crate::record::Ordinal;
 use crate::replication::replica_state::{ReplicaState, RollbackJustification};
@@ -63,6 +63,7 @@ impl Render for InstanceReason {
             Self::JobFailed(_, error) => {
                 format!("The last attempt failed: {}", mysqld_error(error))
             }
+            Self::LostNode(instance, remedy) => lost_node(observed, *instance, *remedy),
             Self::NoHeartbeat(instance) => format!(
                 "{} has had no heartbeat from the primary {primary} for {timeout} s and is not \
                  acknowledging commits. Check the network between them.",
@@ -90,6 +91,27 @@ const LOGINS_BLOCKED: &str = "An account management statement is waiting for an 
     acknowledgement and blocks all logins, so the operator is restarting mysqld on the primary.";
 const LAG_ADVICE: &str =
     "Check it for a long transaction or a disk that is slower than the primary's.";
+
+fn lost_node(observed: &Observed, instance: Ordinal, remedy: LostNodeRemedy) -> String {
+    let name = observed.name(instance);
+    match remedy {
+        LostNodeRemedy::DeleteNode => format!(
+            "If the node of {name} will not return, make sure that it is powered off and delete \
+             its Node object. The Pod is then recreated, and the status says whether the instance \
+             needs a rebuild."
+        ),
+        LostNodeRemedy::Rebuild => format!(
+            "If the volume of {name} is tied to a node or zone that will not return, rebuild the \
+             instance. {}",
+            rebuild_offer(observed, instance)
+        ),
+        LostNodeRemedy::RecoverVolume => format!(
+            "The volume of {name} may have committed data that the primary lacks. If its node or \
+             zone is lost, try to recover the volume before you replace it \
+             (docs/guide/failure-modes.md)."
+        ),
+    }
+}
 
 fn lag_effect(name: &str, effect: LagEffect) -> String {
     match effect {
@@ -331,9 +353,14 @@ const OPTION_FILE_ERRORS: [&str; 14] = [
     "MY-000079",
 ];
 
+/// Parts of mysqld's errors for `character_set_server` and `collation_server`.
+const CHARACTER_SET_ERRORS: [&str; 3] =
+    ["MY-010933", "MY-010936", "is not a compiled character set"];
+
 /// Quotes an error of mysqld, and points to `spec.config` if it concerns an option.
 fn mysqld_error(error: &str) -> String {
-    if OPTION_FILE_ERRORS.iter().any(|code| error.contains(code)) {
+    let has_any = |parts: &[&str]| parts.iter().any(|part| error.contains(part));
+    if has_any(&OPTION_FILE_ERRORS) || has_any(&CHARACTER_SET_ERRORS) {
         format!("{} Correct the option in spec.config.", terminated(error))
     } else {
         terminated(error)

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use super::Render;
+use super::{NO_ERROR_LOGGED, Render};
 use crate::observed::Observed;
-use crate::reason::{RollbackBlocker, TruncationBlocker};
+use crate::reason::{FailedStarts, RollbackBlocker, TruncationBlocker};
 
 impl Render for RollbackBlocker {
     fn render(&self, observed: &Observed) -> String {
@@ -77,9 +77,10 @@ impl fmt::Display for TruncationBlocker {
                 f.write_str("transactions that must be kept follow them in the binary log")
             }
             Self::RecloneStarted => f.write_str("a rollback by re-cloning has already started"),
-            Self::StartFailed { attempts } => write!(
+            Self::StartFailed(FailedStarts { attempts, error }) => write!(
                 f,
-                "mysqld failed to start {attempts} times after the truncation"
+                "mysqld failed to start {attempts} times after the truncation ({})",
+                error.as_deref().unwrap_or(NO_ERROR_LOGGED)
             ),
             Self::AgentError(error) => write!(f, "{error}"),
         }

@@ -32,6 +32,8 @@ pub enum PodFailure {
 pub enum InstanceReason {
     State(Ordinal, ReplicaState),
     JobFailed(Ordinal, String),
+    /// The instance may have lost its node for good.
+    LostNode(Ordinal, LostNodeRemedy),
     NoHeartbeat(Ordinal),
     RelayLogFull(Ordinal),
     Lagging {
@@ -39,6 +41,17 @@ pub enum InstanceReason {
         effect: LagEffect,
         lock: Option<String>,
     },
+}
+
+/// What to do about a replica whose node or zone does not return.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LostNodeRemedy {
+    /// The Pod is still assigned to the node.
+    DeleteNode,
+    /// The new Pod cannot be scheduled, and the primary has all acknowledged transactions.
+    Rebuild,
+    /// The new Pod cannot be scheduled, and its volume may have data that the primary lacks.
+    RecoverVolume,
 }
 
 /// What a replica's lag means for readers.
@@ -54,6 +67,6 @@ pub enum LagEffect {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailedStarts {
     pub attempts: u32,
-    /// The last ERROR line of the error log.
+    /// The cause, from the error log.
     pub error: Option<String>,
 }

@@ -34,7 +34,9 @@ pub use failover::{
     AckerEvidence, DataLossReason, DemotionCause, FailoverBlocker, FailoverReason, FencingGap,
     PromotionBlocker, VerificationGap,
 };
-pub use instance::{FailedStarts, InstanceReason, LagEffect, PodFailure, TransientState};
+pub use instance::{
+    FailedStarts, InstanceReason, LagEffect, LostNodeRemedy, PodFailure, TransientState,
+};
 pub use primary::{ContactFailure, PrimaryFailure, PrimaryReason, ResumeBlocker};
 pub use removal::{RemovalReason, RemovalWait, ScaleDownStep};
 pub use rollback::{RollbackBlocker, TruncationBlocker};

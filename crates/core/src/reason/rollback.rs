@@ -32,6 +32,6 @@ pub enum TruncationBlocker {
     OrderUnknown,
     NotAtEnd,
     RecloneStarted,
-    StartFailed { attempts: u32 },
+    StartFailed(super::FailedStarts),
     AgentError(String),
 }

@@ -21,6 +21,7 @@ use crate::replication::semisync::{
 };
 use crate::replication::switchover::switchover_blocker;
 use crate::requests::manual_fence;
+use crate::situation::lost_node;
 use crate::situation::scale_down::surplus_instance_reason;
 use crate::storage::fsync_latency;
 use crate::storage::replacement::{self, replacement_reason};
@@ -235,6 +236,7 @@ pub(crate) fn replica_problem(observed: &Classified<'_>, ordinal: Ordinal) -> Op
     let failure = job_failure(observed, ordinal).filter(|_| *state == ReplicaState::NeedsClone);
     let mut reasons = single(InstanceReason::State(ordinal, state.clone()));
     reasons.extend(failure.map(Reason::from));
+    reasons.extend(lost_node::advice(observed, ordinal).map(Reason::from));
     Some(reasons)
 }
 

@@ -2,6 +2,7 @@
 //! not used as evidence.
 
 pub(crate) mod degraded_reasons;
+pub(crate) mod lost_node;
 mod scale_down;
 mod serving;
 mod stale_record;
@@ -215,12 +216,21 @@ fn join_blockers(observed: &Classified<'_>) -> Vec<InstanceReason> {
     let mut reasons = pod_problems(observed);
     for ordinal in replica_ordinals(observed) {
         let state = observed.replica_state(ordinal);
-        if matches!(
+        let detail = if *state == ReplicaState::NeedsClone {
+            degraded_reasons::job_failure(observed, ordinal)
+        } else {
+            lost_node::advice(observed, ordinal)
+        };
+        let is_fault = matches!(
             state,
-            ReplicaState::ErrantUnproven { .. } | ReplicaState::VolumeUnreadable(_)
-        ) {
+            ReplicaState::ErrantUnproven { .. }
+                | ReplicaState::VolumeUnreadable(_)
+                | ReplicaState::StartFails(_)
+        );
+        if is_fault || detail.is_some() {
             reasons.push(InstanceReason::State(ordinal, state.clone()));
         }
+        reasons.extend(detail);
     }
     reasons
 }

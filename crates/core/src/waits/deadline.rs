@@ -18,6 +18,7 @@ use crate::replication::routing::{FALLBACK_DELAY_MILLISECONDS, MISROUTED_AFTER_M
 use crate::replication::slow_failover::{
     ORDERLY_OVERTAKE_MILLISECONDS, OVERTAKE_MILLISECONDS, RECONNECT_TIMEOUT_MILLISECONDS,
 };
+use crate::situation::lost_node::LOST_NODE_ADVICE_MILLISECONDS;
 
 /// Shorter silences of a mysqld or its source are normal. The caller must run a pass when a
 /// silence reaches this length.
@@ -27,7 +28,7 @@ pub const UNRESPONSIVE_THRESHOLD_MILLISECONDS: u64 = 1_000;
 const SAMPLE_INTERVAL_MILLISECONDS: u64 = 250;
 
 /// Every fixed timeout that a decision compares a timer with.
-const TIMEOUTS: [u64; 21] = [
+const TIMEOUTS: [u64; 22] = [
     APPLIER_RETRY_END_MILLISECONDS,
     APPLIER_RETRY_MILLISECONDS,
     CALM_MILLISECONDS,
@@ -38,6 +39,7 @@ const TIMEOUTS: [u64; 21] = [
     ENDPOINT_DRAIN_MILLISECONDS,
     FALLBACK_DELAY_MILLISECONDS,
     LAG_REPORT_DELAY_MILLISECONDS,
+    LOST_NODE_ADVICE_MILLISECONDS,
     MISROUTED_AFTER_MILLISECONDS,
     ORDERLY_OVERTAKE_MILLISECONDS,
     OVERTAKE_MILLISECONDS,

@@ -222,6 +222,18 @@ impl ClusterModel {
         });
     }
 
+    /// Deletes a lost node's Node. The recreated Pod finds no node that can use its volume.
+    pub(crate) fn delete_node(&mut self, ordinal: u32) {
+        let instance = self.instance(Ordinal(ordinal));
+        let (Seen::Present(pod), Seen::Present(pvc)) = (&mut instance.pod, &mut instance.pvc)
+        else {
+            panic!("shop-{ordinal} has no Pod or PVC")
+        };
+        pod.problem = Some("volume node affinity conflict".to_owned());
+        pod.problem_reason = Some("Unschedulable".to_owned());
+        pvc.served = true;
+    }
+
     pub(crate) fn return_node(&mut self, ordinal: u32) {
         let index = self
             .down

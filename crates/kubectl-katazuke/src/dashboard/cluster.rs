@@ -14,7 +14,7 @@ use super::layout::{badge, banner, command, problem, time};
 use crate::fleet::feed::Feed;
 use crate::fleet::problem::Level;
 use crate::fleet::runbook::Runbook;
-use crate::fleet::summary::Summary;
+use crate::fleet::summary::{Summary, Surroundings};
 use crate::status::find_condition;
 use crate::text::{instance_situation, or_dash};
 use crate::timeline::{TimelineEntry, entry_from_event, is_cluster_event};
@@ -26,13 +26,15 @@ pub(super) fn sections(
     key: &(String, String),
     context: &str,
     clusters: &Feed<MySQLCluster>,
+    surroundings: Surroundings<'_>,
     events: &Feed<Event>,
     runs: &Feed<GameDayRun>,
     now: Timestamp,
 ) -> Markup {
     let (namespace, name) = key;
     let object = clusters.objects.as_ref().and_then(|it| it.get(key));
-    let summary = object.map(Summary::new);
+    let summary = object.map(|it| Summary::new(it, surroundings, now));
+    let level = summary.as_ref().map_or(Level::Critical, |it| it.level);
     let cluster = object.and_then(|it| it.0.as_ref().ok());
     html! {
         div { (banner(clusters)) }
@@ -46,7 +48,7 @@ pub(super) fn sections(
             section { p { "This MySQLCluster does not exist, or is outside the selected namespace." } }
         }
         @if let Some((cluster, status)) = cluster.and_then(|it| Some((it, it.status.as_ref()?))) {
-            (topology(status))
+            (topology(status, level))
             (migration(cluster, status))
             (backups::section(cluster, now))
         }
@@ -73,7 +75,8 @@ fn overview(summary: &Summary, context: &str, now: Timestamp) -> Markup {
     }
 }
 
-fn topology(status: &MySQLClusterStatus) -> Markup {
+/// No instance looks worse than its cluster, which may still be starting.
+fn topology(status: &MySQLClusterStatus, level: Level) -> Markup {
     let is_primary = |it: &&InstanceStatus| status.primary.as_ref() == Some(&it.name);
     let (primary, others): (Vec<_>, Vec<_>) = status.instances.iter().partition(is_primary);
     let changes = [
@@ -84,8 +87,8 @@ fn topology(status: &MySQLClusterStatus) -> Markup {
         section #topology {
             h2 { "Topology" }
             div.tree {
-                div { @for it in &primary { (instance(it)) } @if primary.is_empty() { div.instance.Critical { "No primary" } } }
-                @if !others.is_empty() { div.replicas { @for it in others { (instance(it)) } } }
+                div { @for it in &primary { (instance(it, level)) } @if primary.is_empty() { div.instance.(level) { "No primary" } } }
+                @if !others.is_empty() { div.replicas { @for it in others { (instance(it, level)) } } }
             }
             @for (kind, change) in changes {
                 @if let Some(change) = change {
@@ -101,9 +104,11 @@ fn topology(status: &MySQLClusterStatus) -> Markup {
     }
 }
 
-fn instance(instance: &InstanceStatus) -> Markup {
+fn instance(instance: &InstanceStatus, cluster_level: Level) -> Markup {
     let level = if instance.role.is_some() {
         Level::Ok
+    } else if cluster_level == Level::Notice {
+        Level::Notice
     } else {
         Level::Warning
     };

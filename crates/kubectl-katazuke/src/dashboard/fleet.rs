@@ -7,10 +7,18 @@ use maud::{Markup, html};
 use super::layout::{badge, banner};
 use crate::fleet::Scope;
 use crate::fleet::feed::Feed;
-use crate::fleet::summary::{Summary, count_levels, summaries};
+use crate::fleet::summary::{Summary, Surroundings, count_levels, summaries};
 
-pub(super) fn sections(scope: &Scope, feed: &Feed<MySQLCluster>, now: Timestamp) -> Markup {
-    let clusters = feed.objects.as_ref().map(summaries);
+pub(super) fn sections(
+    scope: &Scope,
+    feed: &Feed<MySQLCluster>,
+    surroundings: Surroundings<'_>,
+    now: Timestamp,
+) -> Markup {
+    let clusters = feed
+        .objects
+        .as_ref()
+        .map(|it| summaries(it, surroundings, now));
     html! {
         div { (banner(feed)) }
         div.title {

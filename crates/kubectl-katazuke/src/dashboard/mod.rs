@@ -24,8 +24,8 @@ use crate::PluginError;
 use crate::backend::Backend;
 use crate::command::{Invocation, print_json, print_text};
 use crate::exit::ExitStatus;
-use crate::fleet::Scope;
 use crate::fleet::feed::{self, Updates::UntilDropped};
+use crate::fleet::{Scope, watch_terminating_namespaces};
 
 /// Arguments of `dashboard`.
 #[derive(Debug, Args)]
@@ -72,6 +72,7 @@ pub(crate) async fn run(
         token: uuid::Uuid::new_v4().simple().to_string(),
         clusters: scope.watch_clusters(backend, UntilDropped),
         leases: scope.watch_leases(backend, UntilDropped),
+        namespaces: watch_terminating_namespaces(backend, UntilDropped),
         scope,
         context_option: invocation.context_option(),
         events: feed::start(backend.client(), namespace, &of_clusters, UntilDropped),

@@ -15,6 +15,7 @@ use axum::middleware::{self, Next};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::get;
 use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::jiff::Timestamp;
 use maud::Markup;
@@ -26,6 +27,7 @@ use crate::fleet::Scope;
 use crate::fleet::feed::Feed;
 use crate::fleet::operator::stopped_notice;
 use crate::fleet::runbook::Runbook;
+use crate::fleet::summary::Surroundings;
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
                       img-src data:; base-uri 'self'; form-action 'none'; frame-ancestors 'none'";
@@ -37,6 +39,7 @@ pub(super) struct Site {
     pub(super) context_option: String,
     pub(super) clusters: Receiver<Feed<MySQLCluster>>,
     pub(super) leases: Receiver<Feed<Lease>>,
+    pub(super) namespaces: Receiver<Feed<Namespace>>,
     pub(super) events: Receiver<Feed<Event>>,
     pub(super) runs: Receiver<Feed<GameDayRun>>,
 }
@@ -100,7 +103,15 @@ impl Site {
 }
 
 async fn fleet_page(State(site): Shared) -> Html<String> {
-    let sections = fleet::sections(&site.scope, &site.clusters.borrow(), Timestamp::now());
+    let sections = fleet::sections(
+        &site.scope,
+        &site.clusters.borrow(),
+        Surroundings {
+            leases: &site.leases.borrow(),
+            namespaces: &site.namespaces.borrow(),
+        },
+        Timestamp::now(),
+    );
     site.page("Clusters", &sections)
 }
 
@@ -109,6 +120,10 @@ async fn cluster_page(State(site): Shared, Path(key): Path<(String, String)>) ->
         &key,
         &site.context_option,
         &site.clusters.borrow(),
+        Surroundings {
+            leases: &site.leases.borrow(),
+            namespaces: &site.namespaces.borrow(),
+        },
         &site.events.borrow(),
         &site.runs.borrow(),
         Timestamp::now(),

@@ -6,21 +6,28 @@ use super::{backups, cluster, runbook};
 use crate::fleet::feed::Feed;
 use crate::fleet::problem::Level;
 use crate::fleet::runbook::Runbook;
+use crate::fleet::summary::Surroundings;
 use crate::fleet::tests::{cluster as healthy, now, objects};
 
 fn page(object: Value) -> String {
-    fn empty<K>() -> Feed<K> {
-        Feed {
-            objects: None,
-            failure: None,
-        }
-    }
     let clusters = Feed {
         objects: Some(objects([object])),
         failure: None,
     };
     let key = ("db".to_owned(), "shop".to_owned());
-    cluster::sections(&key, "", &clusters, &empty(), &empty(), now()).into_string()
+    cluster::sections(
+        &key,
+        "",
+        &clusters,
+        Surroundings {
+            leases: &Feed::default(),
+            namespaces: &Feed::default(),
+        },
+        &Feed::default(),
+        &Feed::default(),
+        now(),
+    )
+    .into_string()
 }
 
 fn periods(object: Value) -> Vec<(Level, String)> {

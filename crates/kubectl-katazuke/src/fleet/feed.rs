@@ -55,6 +55,15 @@ enum Cause {
     NoCredentials,
 }
 
+impl<K> Default for Feed<K> {
+    fn default() -> Self {
+        Self {
+            objects: None,
+            failure: None,
+        }
+    }
+}
+
 impl<K> Feed<K> {
     pub(crate) fn has_answered(&self) -> bool {
         self.objects.is_some() || self.failure.is_some()
@@ -93,14 +102,24 @@ where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
     K: Clone + Debug + DeserializeOwned + Send + Sync + 'static,
 {
-    let (sender, receiver) = watch::channel(Feed {
-        objects: None,
-        failure: None,
-    });
     let api = match namespace {
         Some(namespace) => Api::namespaced(client.clone(), namespace),
         None => Api::all(client.clone()),
     };
+    start_with_api(client, api, fields, updates)
+}
+
+/// Like [`start`], for a kind of any scope.
+pub(crate) fn start_with_api<K>(
+    client: Client,
+    api: Api<DeserializeGuard<K>>,
+    fields: &str,
+    updates: Updates,
+) -> watch::Receiver<Feed<K>>
+where
+    K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
+{
+    let (sender, receiver) = watch::channel(Feed::default());
     let config = watcher::Config::default()
         .fields(fields)
         .timeout(WATCH_SECONDS);

@@ -1,6 +1,7 @@
 //! `status` for many clusters: one line each, worst first.
 
 pub(crate) mod feed;
+pub(crate) mod lifecycle;
 pub(crate) mod operator;
 pub(crate) mod problem;
 pub(crate) mod runbook;
@@ -10,7 +11,9 @@ use std::time::Duration;
 
 use api::MySQLCluster;
 use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::jiff::Timestamp;
+use kube::Api;
 use ratatui::crossterm::terminal;
 use serde_json::json;
 use tokio::io::AsyncWrite;
@@ -25,7 +28,7 @@ use crate::text::{ColorMode, Severity, format_table, or_dash, printable};
 use feed::{Feed, Updates};
 use operator::stopped_notice;
 use problem::Level;
-use summary::{Summary, count_levels, summaries};
+use summary::{Summary, Surroundings, count_levels, summaries};
 
 /// Changes that follow each other closely are shown together.
 const REDRAW_INTERVAL_MIN: Duration = Duration::from_millis(250);
@@ -71,19 +74,21 @@ impl Scope {
     }
 
     /// Waits for the first lists.
-    async fn open(
-        &self,
-        backend: &impl Backend,
-        updates: Updates,
-    ) -> Result<(Receiver<Feed<MySQLCluster>>, Receiver<Feed<Lease>>), PluginError> {
+    async fn open(&self, backend: &impl Backend, updates: Updates) -> Result<Feeds, PluginError> {
         let mut clusters = self.watch_clusters(backend, updates);
         let mut leases = self.watch_leases(backend, updates);
+        let mut namespaces = watch_terminating_namespaces(backend, updates);
         let first = clusters.wait_for(Feed::has_answered).await;
         if let Some(failure) = first.ok().and_then(|feed| feed.failure.clone()) {
             return Err(PluginError::failed(failure.message));
         }
         drop(leases.wait_for(Feed::has_answered).await);
-        Ok((clusters, leases))
+        drop(namespaces.wait_for(Feed::has_answered).await);
+        Ok(Feeds {
+            clusters,
+            leases,
+            namespaces,
+        })
     }
 
     pub(crate) fn empty_message(&self) -> String {
@@ -97,6 +102,21 @@ impl Scope {
     }
 }
 
+/// Only the clusters are required. The user may lack permission for the others.
+struct Feeds {
+    clusters: Receiver<Feed<MySQLCluster>>,
+    leases: Receiver<Feed<Lease>>,
+    namespaces: Receiver<Feed<Namespace>>,
+}
+
+pub(crate) fn watch_terminating_namespaces(
+    backend: &impl Backend,
+    updates: Updates,
+) -> Receiver<Feed<Namespace>> {
+    let api = Api::all(backend.client());
+    feed::start_with_api(backend.client(), api, "status.phase=Terminating", updates)
+}
+
 pub(crate) async fn list(
     invocation: &Invocation<'_>,
     backend: &impl Backend,
@@ -104,8 +124,13 @@ pub(crate) async fn list(
     scope: &Scope,
     check: bool,
 ) -> Result<ExitStatus, PluginError> {
-    let (feed, leases) = scope.open(backend, Updates::None).await?;
-    let (mut clusters, notice) = read(&feed.borrow(), &leases.borrow(), backend.now());
+    let feeds = scope.open(backend, Updates::None).await?;
+    let (mut clusters, notice) = read(
+        &feeds.clusters.borrow(),
+        &feeds.leases.borrow(),
+        &feeds.namespaces.borrow(),
+        backend.now(),
+    );
     if invocation.is_json() {
         print_json(out, &to_json(invocation, &mut clusters, notice.as_deref())).await?;
     } else {
@@ -129,15 +154,20 @@ pub(crate) async fn watch(
     out: &mut (dyn AsyncWrite + Unpin),
     scope: &Scope,
 ) -> Result<ExitStatus, PluginError> {
-    let (mut feed, leases) = scope.open(backend, Updates::UntilDropped).await?;
+    let mut feeds = scope.open(backend, Updates::UntilDropped).await?;
     let mut shown = String::new();
     loop {
         let (mut clusters, notice) = {
-            let feed = feed.borrow_and_update();
+            let feed = feeds.clusters.borrow_and_update();
             if let Some(failure) = feed.failure.as_ref().filter(|it| it.is_refusal) {
                 return Err(PluginError::failed(&failure.message));
             }
-            read(&feed, &leases.borrow(), backend.now())
+            read(
+                &feed,
+                &feeds.leases.borrow(),
+                &feeds.namespaces.borrow(),
+                backend.now(),
+            )
         };
         let text = if invocation.is_json() {
             format!(
@@ -156,7 +186,7 @@ pub(crate) async fn watch(
             shown = text;
         }
         sleep(REDRAW_INTERVAL_MIN).await;
-        let _elapsed = timeout(REDRAW_INTERVAL_MAX, feed.changed()).await;
+        let _elapsed = timeout(REDRAW_INTERVAL_MAX, feeds.clusters.changed()).await;
     }
 }
 
@@ -164,13 +194,18 @@ pub(crate) async fn watch(
 fn read(
     clusters: &Feed<MySQLCluster>,
     leases: &Feed<Lease>,
+    namespaces: &Feed<Namespace>,
     now: Timestamp,
 ) -> (Vec<Summary>, Option<String>) {
     let notice = clusters
         .notice()
         .or_else(|| stopped_notice(clusters, leases, now));
     (
-        clusters.objects.as_ref().map(summaries).unwrap_or_default(),
+        clusters
+            .objects
+            .as_ref()
+            .map(|it| summaries(it, Surroundings { leases, namespaces }, now))
+            .unwrap_or_default(),
         notice,
     )
 }

@@ -18,13 +18,9 @@ pub(crate) fn stopped_notice(
     leases: &Feed<Lease>,
     now: Timestamp,
 ) -> Option<String> {
-    let mut current = leases.readable().filter(|_| leases.failure.is_none());
-    current.find_map(|lease| {
-        let renewed = lease.spec.as_ref()?.renew_time.as_ref()?.0;
+    expired_leases(leases, now).find_map(|(lease, renewed)| {
         let (namespace, name) = (lease.namespace()?, lease.name_any());
-        let uses_it =
-            |it: &MySQLCluster| operator_lease(it.labels().get(SHARD).map(String::as_str)) == name;
-        (now.duration_since(renewed) > SILENCE_MAX && clusters.readable().any(uses_it)).then(|| {
+        clusters.readable().any(|it| uses_lease(it, lease)).then(|| {
             format!(
                 "No operator has renewed Lease {name} since {renewed:.0}, so its clusters cannot \
                  fail over and their status is out of date. Check the Pods in namespace \
@@ -32,4 +28,25 @@ pub(crate) fn stopped_notice(
             )
         })
     })
+}
+
+/// Whether the Lease of this cluster's operator is known to have expired.
+pub(super) fn has_stopped(cluster: &MySQLCluster, leases: &Feed<Lease>, now: Timestamp) -> bool {
+    expired_leases(leases, now).any(|(lease, _)| uses_lease(cluster, lease))
+}
+
+/// Returns each with the time of its last renewal.
+fn expired_leases(
+    leases: &Feed<Lease>,
+    now: Timestamp,
+) -> impl Iterator<Item = (&Lease, Timestamp)> {
+    let current = leases.readable().filter(|_| leases.failure.is_none());
+    current.filter_map(move |lease| {
+        let renewed = lease.spec.as_ref()?.renew_time.as_ref()?.0;
+        (now.duration_since(renewed) > SILENCE_MAX).then_some((lease, renewed))
+    })
+}
+
+fn uses_lease(cluster: &MySQLCluster, lease: &Lease) -> bool {
+    operator_lease(cluster.labels().get(SHARD).map(String::as_str)) == lease.name_any()
 }

@@ -1,10 +1,15 @@
 //! Derives a cluster's problems from its status, each with a runbook and a command.
 
 use api::{ClusterWarning, MySQLCluster, TransitionKind};
+use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use serde::Serialize;
 
+use super::feed::Feed;
+use super::lifecycle::{creation_progress, is_just_created};
+use super::operator::has_stopped;
 use super::runbook::Runbook;
 use crate::status::find_condition;
 
@@ -55,22 +60,45 @@ impl Problem {
 }
 
 /// Returns the problems, worst first. Within a level, the situation precedes its consequences.
-pub(crate) fn problems(cluster: &MySQLCluster) -> Vec<Problem> {
+pub(crate) fn problems(
+    cluster: &MySQLCluster,
+    leases: &Feed<Lease>,
+    now: Timestamp,
+) -> Vec<Problem> {
     let problem =
         |advice, reason: &str, message: &str| Problem::new(cluster, advice, reason, message);
-    let no_operator = |level| (level, Runbook::OperatorNotLeading, "explain");
+    let no_operator = if is_just_created(cluster, now) {
+        (Level::Notice, Runbook::OperatorNotLeading, "status")
+    } else {
+        (Level::Warning, Runbook::OperatorNotLeading, "explain")
+    };
     let Some(status) = &cluster.status else {
         let message = "The operator has not reported on this cluster. Check that it is running.";
-        return vec![problem(no_operator(Level::Warning), "NoStatus", message)];
+        return vec![problem(no_operator, "NoStatus", message)];
     };
     let situation = status.situation.as_deref().unwrap_or_default();
     let why = status
         .why
         .as_deref()
         .unwrap_or("The operator has reported no situation.");
-    let advice = situation_advice(cluster, situation);
-    let mut problems = Vec::from_iter(advice.map(|advice| problem(advice, situation, why)));
+    // The CRD's default status.
+    if situation == "Unseen" {
+        return vec![problem(no_operator, situation, why)];
+    }
+    // A stopped operator neither continues the creation nor reports that it has stalled.
+    let progress = creation_progress(cluster).filter(|_| !has_stopped(cluster, leases, now));
+    let notice = (Level::Notice, Runbook::ClusterUnhealthy, "status");
+    let mut problems = Vec::from_iter(match progress {
+        Some(_) if situation == "Bootstrapping" => Some(problem(notice, situation, why)),
+        // On its own, the message of a later step reads like an outage.
+        Some(summary) => Some(problem(notice, situation, &format!("{summary} {why}"))),
+        None => situation_advice(cluster, situation).map(|advice| problem(advice, situation, why)),
+    });
+    let is_new = progress.is_some() || situation == "Bootstrapping";
     for condition in &status.conditions {
+        if is_new && awaits_instances(condition) {
+            continue;
+        }
         let advice = condition_advice(condition, situation);
         let is_repeated = problems.iter().any(|it| it.message == condition.message);
         if let Some(advice) = advice.filter(|_| !is_repeated) {
@@ -111,14 +139,21 @@ pub(crate) fn problems(cluster: &MySQLCluster) -> Vec<Problem> {
     if status.observed_generation != cluster.metadata.generation {
         let message = "The operator has not processed the latest change of the spec. If this \
                        lasts, check that it is running.";
-        problems.push(problem(
-            no_operator(Level::Warning),
-            "StatusOutdated",
-            message,
-        ));
+        problems.push(problem(no_operator, "StatusOutdated", message));
     }
     problems.sort_by_key(|problem| problem.level);
     problems
+}
+
+/// Whether a condition of a new cluster is False only because its instances do not serve yet.
+fn awaits_instances(condition: &Condition) -> bool {
+    matches!(
+        (condition.type_.as_str(), condition.reason.as_str()),
+        ("Durable", "TooFewAcknowledgements" | "Unprotected")
+            | ("FailoverPossible", _)
+            | ("Archiving", "NoWritablePrimary" | "MySQLError")
+            | ("BackedUp", "Overdue")
+    )
 }
 
 fn situation_advice(cluster: &MySQLCluster, situation: &str) -> Option<Advice> {
@@ -158,12 +193,13 @@ fn condition_advice(condition: &Condition, situation: &str) -> Option<Advice> {
     let kind = condition.type_.as_str();
     let is_stopped = matches!(situation, "Paused" | "Offline" | "Deleting");
     let (runbook, subcommand) = match (kind, condition.reason.as_str()) {
-        ("Ready" | "Available" | "Healthy" | "Paused", _) | (_, "SingleInstance") => return None,
+        ("Ready" | "Available" | "Healthy" | "Paused", _)
+        | (api::PROGRESSING, "Blocked")
+        | (_, "SingleInstance") => return None,
         ("Verified", _) => (Runbook::BackupVerificationFailed, "backup list"),
         _ if is_stopped && !(situation == "Paused" && matches!(kind, "Archiving" | "BackedUp")) => {
             return None;
         }
-        ("Durable" | "FailoverPossible", _) if situation == "Bootstrapping" => return None,
         ("Durable", _) => (Runbook::NotDurable, "topology"),
         ("FailoverPossible", _) => (Runbook::FailoverImpossible, "topology"),
         (api::INSTANCES_EQUAL, "Overdue" | "Incomplete") => {
@@ -196,6 +232,7 @@ fn warning_advice(warning: &ClusterWarning) -> Advice {
         "ConnectionsExhausted" => (Level::Warning, Runbook::ConnectionsExhausted),
         "ServerCertificateExpiring" => (Level::Warning, Runbook::CertificateEnding),
         "AgentOutdated"
+        | "InstancesShareZone"
         | "ProxyUpdatePending"
         | "RestoreStillSet"
         | "SettingsAdjusted"

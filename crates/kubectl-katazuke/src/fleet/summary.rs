@@ -1,12 +1,15 @@
 //! One line of the fleet list, shared by `status` and the dashboard.
 
 use api::{MaintenanceStatus, MaintenanceWork, MySQLCluster, VerificationResult};
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use kube::core::DeserializeGuard;
 use serde::Serialize;
 
-use super::feed::Objects;
+use super::feed::{Feed, Objects};
+use super::lifecycle;
 use super::problem::{Level, Problem, problems};
 use super::runbook::Runbook;
 use crate::status::{find_condition, is_ready};
@@ -37,17 +40,38 @@ pub(crate) struct Summary {
     verified_before: Option<Timestamp>,
 }
 
+/// The other objects on which a cluster's level depends.
+#[derive(Clone, Copy)]
+pub(crate) struct Surroundings<'a> {
+    pub(crate) leases: &'a Feed<Lease>,
+    pub(crate) namespaces: &'a Feed<Namespace>,
+}
+
 /// Returns the summaries, worst first.
-pub(crate) fn summaries(clusters: &Objects<MySQLCluster>) -> Vec<Summary> {
-    let mut summaries: Vec<Summary> = clusters.values().map(Summary::new).collect();
+pub(crate) fn summaries(
+    clusters: &Objects<MySQLCluster>,
+    surroundings: Surroundings<'_>,
+    now: Timestamp,
+) -> Vec<Summary> {
+    let mut summaries: Vec<Summary> = clusters
+        .values()
+        .map(|it| Summary::new(it, surroundings, now))
+        .collect();
     summaries.sort_by_key(|summary| summary.level);
     summaries
 }
 
 impl Summary {
-    pub(crate) fn new(object: &DeserializeGuard<MySQLCluster>) -> Self {
+    pub(crate) fn new(
+        object: &DeserializeGuard<MySQLCluster>,
+        surroundings: Surroundings<'_>,
+        now: Timestamp,
+    ) -> Self {
         let problems = match &object.0 {
-            Ok(cluster) => problems(cluster),
+            Ok(cluster) => match lifecycle::deletion(cluster, surroundings.namespaces, now) {
+                Some(deletion) => vec![deletion],
+                None => problems(cluster, surroundings.leases, now),
+            },
             Err(invalid) => {
                 let advice = (Level::Warning, Runbook::NotReconciled, "timeline");
                 let message = format!(

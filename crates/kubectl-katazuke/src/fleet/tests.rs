@@ -55,6 +55,14 @@ pub(crate) fn objects(clusters: impl IntoIterator<Item = Value>) -> Objects<MySQ
     entries.collect()
 }
 
+fn summaries(clusters: &Objects<MySQLCluster>) -> Vec<Summary> {
+    let surroundings = Surroundings {
+        leases: &Feed::default(),
+        namespaces: &Feed::default(),
+    };
+    super::summaries(clusters, surroundings, now())
+}
+
 fn lines(clusters: impl IntoIterator<Item = Value>) -> Vec<Line> {
     let scope = Scope {
         namespace: None,
@@ -183,7 +191,8 @@ fn a_small_terminal_shows_the_worst_and_the_totals() {
 
 #[test]
 fn only_an_expired_lease_of_a_listed_cluster_is_reported() {
-    let mut sharded = cluster("shop", "Healthy", &[]);
+    let creating = ["Progressing", "True", "Creating", "Creating."];
+    let mut sharded = cluster("shop", "Bootstrapping", &[creating]);
     sharded["metadata"]["labels"] = json!({manifests::labels::SHARD: "a"});
     let clusters = Feed {
         objects: Some(objects([sharded])),
@@ -203,7 +212,8 @@ fn only_an_expired_lease_of_a_listed_cluster_is_reported() {
             objects: Some([lease].into()),
             failure: None,
         };
-        let (_, notice) = read(&clusters, &leases, now());
+        let (listed, notice) = read(&clusters, &leases, &Feed::default(), now());
+        assert_eq!(listed[0].level == Level::Warning, is_reported);
         assert_eq!(notice.is_some(), is_reported, "{name} {renewed}");
     }
 }
@@ -240,5 +250,79 @@ fn a_failover_is_critical_before_the_situation_changes() {
             "transition": {"id": "t", "kind": kind, "step": "Fencing", "since": 0},
         });
         assert_eq!(summaries(&objects([object]))[0].level, level, "{kind}");
+    }
+}
+
+const DOWN: [[&str; 4]; 5] = [
+    ["Archiving", "False", "NoWritablePrimary", "No archive."],
+    ["BackedUp", "False", "Overdue", "No backup."],
+    ["Available", "False", "NoPrimary", "No primary."],
+    ["Durable", "False", "TooFewAcknowledgements", "No copy."],
+    ["FailoverPossible", "False", "NotProvable", "No replica."],
+];
+
+#[test]
+fn creation_is_a_notice_until_it_stalls() {
+    let creating = Some(["Progressing", "True", "Creating", "Creating."]);
+    let stalled = Some(["Progressing", "False", "Stalled", "Stalled."]);
+    for (situation, progress, level) in [
+        ("Bootstrapping", creating, Level::Notice),
+        ("Resuming", creating, Level::Notice),
+        ("Opening", creating, Level::Notice),
+        ("Bootstrapping", stalled, Level::Warning),
+        ("Opening", stalled, Level::Critical),
+        ("Resuming", None, Level::Critical),
+        ("ShardInactive", creating, Level::Critical),
+    ] {
+        let conditions: Vec<_> = DOWN.into_iter().chain(progress).collect();
+        let clusters = objects([cluster("shop", situation, &conditions)]);
+        assert_eq!(
+            summaries(&clusters)[0].level,
+            level,
+            "{situation} {progress:?}"
+        );
+    }
+}
+
+#[test]
+fn the_operator_has_a_minute_for_the_first_status() {
+    for (created, level) in [("11:59:30", Level::Notice), ("11:59:00", Level::Warning)] {
+        let mut object = cluster("shop", "", &[]);
+        object["metadata"]["creationTimestamp"] = json!(format!("2026-12-24T{created}Z"));
+        object["status"] = json!({"observedGeneration": 0, "situation": "Unseen"});
+        assert_eq!(summaries(&objects([object]))[0].level, level);
+    }
+}
+
+#[test]
+fn deletion_is_a_notice_until_it_stalls() {
+    for (deleted, since, is_protected, level) in [
+        ("shop", "11:51", false, Level::Notice),
+        ("shop", "11:50", false, Level::Warning),
+        ("db", "11:51", false, Level::Notice),
+        ("db", "11:50", false, Level::Warning),
+        ("db", "11:59", true, Level::Critical),
+        ("another-namespace", "11:59", false, Level::Critical),
+    ] {
+        let since = json!(format!("2026-12-24T{since}:00Z"));
+        let mut object = cluster("shop", "Blocked", &DOWN);
+        object["spec"]["deletion"] = json!({"protection": is_protected});
+        let mut namespaces = Feed::default();
+        if deleted == "shop" {
+            object["metadata"]["deletionTimestamp"] = since;
+        } else {
+            let namespace = json!({"metadata": {"name": deleted, "deletionTimestamp": since}});
+            let entry = (
+                Default::default(),
+                serde_json::from_value(namespace).unwrap(),
+            );
+            namespaces.objects = Some([entry].into());
+        }
+        let surroundings = Surroundings {
+            leases: &Feed::default(),
+            namespaces: &namespaces,
+        };
+        let summary = super::summaries(&objects([object]), surroundings, now()).remove(0);
+        assert_eq!(summary.level, level, "{deleted}");
     }
 }

@@ -1,11 +1,14 @@
 //! For each fault, `status.why` and `kubectl katazuke explain` must name the cause with the details
 //! needed to fix it.
 
-use e2e::{ClusterFixture, SharedCluster, Topology, Undo, test_bed};
+use e2e::{ClusterFixture, SharedCluster, Topology, Undo, plugin, test_bed};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair, date_time_ymd};
 use serde_json::{Value, json};
 use testbed::cluster::LinkCut;
 use testbed::harness::{Signal, extract_approval};
+use testbed::host::run;
+
+use crate::standby::{cluster_as_source, create_account};
 
 // Faults that keep a cluster from coming up: one instance each.
 
@@ -33,6 +36,45 @@ fn a_setting_that_mysqld_refuses() {
     let spec = json!({"config": {"no_such_setting": "1"}});
     let error = "unknown variable 'no_such_setting=1'";
     assert_spec_problem("my-cnf", &spec, &["shop-0", error, "spec.config"]);
+}
+
+#[test]
+fn a_collation_that_does_not_fit_the_character_set_of_a_new_standby() {
+    let source = ClusterFixture::create("why-source", &json!({}));
+    source.wait_until_healthy();
+    source.admin_sql(&create_account(
+        ", BACKUP_ADMIN, RELOAD, SHOW VIEW, TRIGGER, EVENT",
+    ));
+    let standby = ClusterFixture::namespace_only("why-collation");
+    standby.apply_spec(&json!({
+        "source": cluster_as_source(&source, &standby),
+        "config": {"character_set_server": "utf8mb4", "collation_server": "latin1_bin"},
+    }));
+    let cause = "'latin1_bin' is not valid for CHARACTER SET 'utf8mb4'";
+    let why = standby.wait_for_explanation(&[cause, "spec.config"]);
+    assert!(!why.contains("unusable"), "{why}");
+}
+
+#[test]
+fn creation_and_the_deletion_of_the_namespace_are_notices() {
+    let cluster = ClusterFixture::create("why-progress", &json!({"replicas": 2}));
+    let namespace = cluster.name.namespace.as_str();
+    let list = || {
+        let output = run(plugin().args(["status", "-n", namespace, "-o", "json"])).unwrap();
+        serde_json::from_str::<Value>(&output).unwrap()["clusters"][0].take()
+    };
+    cluster.wait_until("the cluster to be available", |_| {
+        let listed = list();
+        let is_available = listed["primary"].is_string();
+        assert!(is_available || listed["level"] == "Notice", "{listed}");
+        is_available
+    });
+    cluster.kubectl(&["delete", "namespace", namespace, "--wait=false"]);
+    cluster.poll_until("the cluster to be deleted", || {
+        let listed = list();
+        assert!(listed.is_null() || listed["level"] == "Notice", "{listed}");
+        listed.is_null()
+    });
 }
 
 #[test]

@@ -56,7 +56,7 @@ pub(super) async fn copy(
     durable::remove_directory(&sort_dir).map_err(failed_to("remove a temporary directory"))?;
     let omissions = loaded?;
     if exit_status.code != Some(0) {
-        return Err(server.exit_error(exit_status));
+        return Err(server.failure().await);
     }
     install_datadir(&agent.options, &agent.options.preinitialized_dir())?;
     omissions.publish(&agent.notices);

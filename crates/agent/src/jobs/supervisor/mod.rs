@@ -156,7 +156,8 @@ async fn handle_exit(
     } else {
         failures.fetch_add(1, Ordering::Relaxed) + 1
     };
-    running.child.log.read_to_end().await;
+    // This reads the log to its end, which the check for a shutdown relies on.
+    let logged_cause = running.child.log.exit_cause().await;
     // Even an interrupted shutdown confirms waiting commits (fact 5).
     let shut_down = code == Some(0) || running.child.log.shutdown_has_begun();
     if shut_down {
@@ -167,7 +168,7 @@ async fn handle_exit(
         .iter()
         .any(|it| signal == Some(*it as i32));
     let was_stopped = running.child.is_shutdown_requested() || (was_signaled && oom_kill.is_none());
-    let message = oom_kill.or_else(|| running.child.log.last_error());
+    let message = oom_kill.or(logged_cause);
     if !startup_complete && !was_stopped {
         let cause = message.clone().unwrap_or_else(|| exit_status.to_string());
         if let Err(error) = config.selected.record_failure(&agent.options, cause) {

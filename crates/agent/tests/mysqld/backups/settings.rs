@@ -201,3 +201,15 @@ async fn a_memory_table_hides_no_conflict_and_its_conversion_is_reported() {
     archiver.wait_for_round().await;
     assert_contains(&backups.failed_restore(&[]).await, &["error 1032"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_reports_why_its_temporary_server_did_not_start() {
+    let (source, backups, _archiver) = start_archiving(1).await;
+    backups.create(&source, &[0], &["--name=first"]).await;
+    let target = unstarted_cluster().await;
+    // mysqld logs errors for the missing plugins, but would start without them.
+    target.instances[0].append_to_my_cnf("plugin_load_add=a.so;b.so;c.so\nno_such_variable=1");
+    let error = backups.restore_into(&target.instances[0], &[]).await;
+    let message = error.unwrap_err().to_problem().message;
+    assert_contains(&message, &["spec.config", "'no_such_variable=1'"]);
+}

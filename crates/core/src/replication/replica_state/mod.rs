@@ -191,19 +191,18 @@ fn classify_with_agent(observed: &Observed, ordinal: Ordinal, agent: &Agent) -> 
                 .rollback
                 .as_ref()
                 .is_some_and(|rollback| rollback.method == RollbackMethod::Reclone);
+            let starts = FailedStarts {
+                attempts: *failed_starts,
+                error: message.clone(),
+            };
             if *failed_starts > 0
                 && !is_recloning
                 && agent.unchanged_milliseconds < RESTART_AFTER_MILLISECONDS
             {
-                return ReplicaState::StartFails(FailedStarts {
-                    attempts: *failed_starts,
-                    error: message.clone(),
-                });
+                return ReplicaState::StartFails(starts);
             }
             match &data.rollback {
-                Some(rollback) => {
-                    classify_rollback(observed, ordinal, data, rollback, *failed_starts)
-                }
+                Some(rollback) => classify_rollback(observed, ordinal, data, rollback, starts),
                 None => classify_stopped(observed, ordinal, agent, data),
             }
         }
@@ -216,7 +215,7 @@ fn classify_rollback(
     ordinal: Ordinal,
     data: &DataDirState,
     rollback: &RollbackMarker,
-    failed_starts: u32,
+    starts: FailedStarts,
 ) -> ReplicaState {
     let errant = data.binlog.union(&data.relay).subtract(&rollback.kept);
     let epoch = rollback.epoch;
@@ -226,10 +225,8 @@ fn classify_rollback(
             Some(TruncationBlocker::RecloneStarted)
         }
         RollbackMethod::Reclone => Some(TruncationBlocker::AgentError(rollback.reason.clone())),
-        RollbackMethod::Truncate if failed_starts >= STARTS_AFTER_TRUNCATION_MAX => {
-            Some(TruncationBlocker::StartFailed {
-                attempts: failed_starts,
-            })
+        RollbackMethod::Truncate if starts.attempts >= STARTS_AFTER_TRUNCATION_MAX => {
+            Some(TruncationBlocker::StartFailed(starts))
         }
         RollbackMethod::Truncate => truncation_rejection(observed, ordinal),
     };

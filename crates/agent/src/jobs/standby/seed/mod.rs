@@ -19,6 +19,7 @@ use crate::mysqld::credentials::Credentials;
 use crate::mysqld::my_cnf;
 use crate::mysqld::settings::parse_version;
 use crate::operations::clone::{CharacterSets, Donor, clone_and_install};
+use crate::operations::datadir::ensure_preinitialized_dir;
 use crate::options::Options;
 use crate::state::Agent;
 use failures::Failures;
@@ -167,6 +168,8 @@ async fn copy(agent: &Agent, plan: SeedPlan) -> Result<(), CommandError> {
     if plan.method == SeedMethod::Logical {
         return logical_copy::copy(agent, &plan.source, &plan.facts).await;
     }
+    // A logical copy would fail here too, so this error must not suggest one.
+    ensure_preinitialized_dir(agent).await?;
     let text = |name| plan.facts.variable(name).to_owned();
     let config = plan.source.config;
     let ca = plan.source.ca;

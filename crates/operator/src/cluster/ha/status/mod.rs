@@ -5,6 +5,7 @@
 
 pub(super) mod comparison;
 mod disruption;
+mod progress;
 pub(super) mod writer;
 
 use api::{
@@ -44,6 +45,7 @@ pub(super) struct StatusInputs<'a> {
     pub switchover: Option<PrimaryChangeStatus>,
     pub failover: Option<PrimaryChangeStatus>,
     pub disruption: Option<DisruptionStatus>,
+    pub progress: Option<Condition>,
     /// The first rejected or failed action, which explains a lack of progress.
     pub failure_message: Option<String>,
 }
@@ -72,6 +74,7 @@ pub(super) fn build_status(
     let mut all = conditions::conditions(observed, judgement);
     clear_ready_if_unreconciled(&mut all, &resources.conditions);
     all.extend(resources.conditions.iter().cloned());
+    all.extend(inputs.progress.clone());
     let compared = &inputs.decision.comparison;
     let schedule = inputs
         .decision
@@ -146,6 +149,7 @@ pub(super) fn invalid_record_status(
          kubectl edit --subresource=status."
     );
     let mut status = previous.clone();
+    status.conditions.retain(|it| it.type_ != api::PROGRESSING);
     let condition = |kind, status| Condition {
         kind,
         status,

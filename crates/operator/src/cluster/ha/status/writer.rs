@@ -7,6 +7,7 @@ use katazuke_core::Plan;
 use tokio::time::Instant;
 
 use super::disruption::{DisruptionTracker, expiry_event};
+use super::progress::ProgressTracker;
 use super::{StatusInputs, build_status, invalid_record_status, now, only_messages_differ};
 use crate::agents::saturating_millis;
 use crate::cluster::ha::act::results::{ActionResults, PendingReport};
@@ -29,6 +30,7 @@ pub(in crate::cluster::ha) struct StatusWriter {
     deferred_since: Option<Instant>,
     written_at: Option<Instant>,
     disruption: DisruptionTracker,
+    progress: ProgressTracker,
     /// An outdated CRD removed `status.disruption` from the last write.
     is_disruption_pruned: bool,
     /// The latest change of primary. Its write gap can end after its transition.
@@ -55,19 +57,27 @@ impl StatusWriter {
         if self.should_defer(decision, &pending) {
             return Ok(());
         }
+        let previous = base.status.clone().unwrap_or_default();
+        let backup = &cluster.shared.backup.report(base.status.as_ref());
         let inputs = StatusInputs {
             decision,
             resources,
-            backup: &cluster.shared.backup.report(base.status.as_ref()),
+            backup,
             notices,
             switchover: self.switchover.clone(),
             failover: self.failover.clone(),
             disruption: self
                 .disruption
                 .next_status(decision, (cluster.context.clock)()),
+            progress: self.progress.next_condition(
+                &decision.observed,
+                decision.judgement.situation,
+                backup,
+                &previous,
+                Instant::now(),
+            ),
             failure_message: pending.failure_message,
         };
-        let previous = base.status.clone().unwrap_or_default();
         let desired = build_status(&inputs, &previous, &now());
         metrics.update_conditions(&desired);
         metrics.update_proof(&base.spec, &desired);
