@@ -18,7 +18,7 @@ spec:
   replicas: 3
   image: localhost/katazuke/mysql:9.7
   storage:
-    size: 1Gi
+    size: 4Gi
   resources:
     requests: {cpu: 100m, memory: 384Mi}
     limits: {memory: 768Mi}

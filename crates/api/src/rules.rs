@@ -75,15 +75,6 @@ pub(crate) const SIZE_LIMITS: &[SizeLimit] = &[
     SizeLimit::Length("spec.podTemplate.initContainers.*.name", 63),
     SizeLimit::Items("spec.podTemplate.volumes", 32),
     SizeLimit::Length("spec.podTemplate.volumes.*.name", 63),
-    SizeLimit::Length("spec.podTemplate.sidecars.*.resources.requests.*", 32),
-    SizeLimit::Length("spec.podTemplate.sidecars.*.resources.limits.*", 32),
-    SizeLimit::Length("spec.podTemplate.initContainers.*.resources.requests.*", 32),
-    SizeLimit::Length("spec.podTemplate.initContainers.*.resources.limits.*", 32),
-    SizeLimit::Length("spec.podTemplate.volumes.*.emptyDir.sizeLimit", 32),
-    SizeLimit::Length(
-        "spec.podTemplate.volumes.*.ephemeral.volumeClaimTemplate.spec.resources.requests.*",
-        32,
-    ),
     SizeLimit::Length("spec.podTemplate.serviceAccountName", 253),
     SizeLimit::Items("spec.primaryService.loadBalancerSourceRanges", 256),
     SizeLimit::Length("spec.primaryService.loadBalancerSourceRanges.*", 49),
@@ -124,11 +115,6 @@ pub(crate) fn all() -> Vec<CelRule> {
     ));
     rules.extend(storage_rules());
     rules.extend(crate::auto_expand::rules());
-    rules.extend(resource_rules([
-        "spec.resources",
-        "spec.resources.requests",
-        "spec.resources.limits",
-    ]));
     rules.extend(config_rules());
     rules.extend(pod_template_rules());
     rules.extend(metadata_rules(
@@ -167,22 +153,15 @@ fn name_rule() -> CelRule {
 fn storage_rules() -> [CelRule; 2] {
     [
         quantity::size_rule("spec.storage.size"),
+        // The class is free until there is a primary. A lost status also admits a change, but the
+        // operator then keeps every PVC that has served.
         rule(
-            "spec.storage",
-            "(has(self.replaceVolumes) && self.replaceVolumes) || has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)",
-            "storageClassName cannot be changed without replaceVolumes: true, which re-clones \
-             each instance onto a new PVC",
+            "",
+            "!has(oldSelf.status) || !has(oldSelf.status.ha) || !has(oldSelf.status.ha.primary) || (has(self.spec.storage.replaceVolumes) && self.spec.storage.replaceVolumes) || has(self.spec.storage.storageClassName) == has(oldSelf.spec.storage.storageClassName) && (!has(self.spec.storage.storageClassName) || self.spec.storage.storageClassName == oldSelf.spec.storage.storageClassName)",
+            "spec.storage: storageClassName cannot be changed without replaceVolumes: true, which \
+             re-clones each instance onto a new PVC",
         ),
     ]
-}
-
-pub(crate) fn resource_rules([resources, requests, limits]: [&'static str; 3]) -> Vec<CelRule> {
-    let mut rules = Vec::from([requests, limits].map(quantity::amount_rules)).into_flattened();
-    rules.push(rule(resources,
-            "!has(self.requests) || !has(self.limits) || self.requests.all(name, !(name in self.limits) || !isQuantity(string(self.requests[name])) || !isQuantity(string(self.limits[name])) || quantity(string(self.requests[name])).compareTo(quantity(string(self.limits[name]))) <= 0)",
-            "requests must not exceed limits",
-        ));
-    rules
 }
 
 /// The rules for `spec.config` are in [`crate::settings_policy`].
@@ -263,9 +242,10 @@ fn policy_rules() -> [CelRule; 8] {
         ),
         // A transition rule: it is not evaluated on creation.
         rule(
-            "spec",
-            "!has(self.adopt) || (has(oldSelf.adopt) && self.adopt == oldSelf.adopt)",
-            "adopt can only be set at creation; leave it unchanged or remove it",
+            "",
+            "!has(self.spec.adopt) || !has(oldSelf.status) || !has(oldSelf.status.ha) || oldSelf.status.ha.version == 0 || (has(oldSelf.spec.adopt) && self.spec.adopt.clusterUid == oldSelf.spec.adopt.clusterUid)",
+            "spec.adopt: can only be set before the cluster is initialized; leave it unchanged or \
+             remove it",
         ),
         duration::rule("spec.rebuild.keepOldVolumeFor", "24h, or 0 for forever"),
         duration::rule("spec.rebuild.keepArchiveFor", "30d, or 0 for forever"),

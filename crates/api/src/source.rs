@@ -133,6 +133,9 @@ pub(crate) const SIZE_LIMITS: &[SizeLimit] = &[
     SizeLimit::Items("spec.source.accept", 8),
 ];
 
+/// Whether the operator reports a cluster that has no data yet, and neither restores nor adopts any.
+const HAS_NO_DATA: &str = "has(oldSelf.status) && has(oldSelf.status.situation) && oldSelf.status.situation == 'Bootstrapping' && !(has(oldSelf.status.ha) && has(oldSelf.status.ha.primary)) && !has(oldSelf.status.restore) && !has(oldSelf.spec.restore) && !has(oldSelf.spec.adopt)";
+
 pub(crate) fn rules() -> [CelRule; 8] {
     [
         rule(
@@ -167,13 +170,17 @@ pub(crate) fn rules() -> [CelRule; 8] {
         ),
         // Transition rules: they are not evaluated on creation.
         rule(
-            "spec",
-            "!has(self.source) || has(oldSelf.source)",
-            "source can only be added at creation; create a new MySQLCluster",
+            "",
+            &format!(
+                "!has(self.spec.source) || has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.ha) && has(oldSelf.status.ha.standby) && oldSelf.status.ha.standby) || ({HAS_NO_DATA})"
+            ),
+            "spec.source: can only be added before the cluster has data; create a new MySQLCluster",
         ),
         rule(
             "",
-            "has(self.spec.source) || !has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.source) && oldSelf.status.source.phase == 'Promoted')",
+            &format!(
+                "has(self.spec.source) || !has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.source) && oldSelf.status.source.phase == 'Promoted') || ({HAS_NO_DATA})"
+            ),
             "spec.source: cannot be removed from a standby; first run kubectl katazuke promote, \
              or set spec.source.promote",
         ),

@@ -128,7 +128,7 @@ pub struct MySQLClusterSpec {
     /// PVC retention and deletion protection.
     #[serde(default)]
     pub deletion: DeletionSpec,
-    /// Reuses and takes ownership of the PVCs of a deleted cluster with the same name and namespace. The last recorded primary resumes. A missing or foreign PVC blocks adoption and is named in status.why. Can only be set at creation, and removed later.
+    /// Reuses and takes ownership of the PVCs of a deleted cluster with the same name and namespace. The last recorded primary resumes. A missing or foreign PVC blocks adoption and is named in status.why. Can be set or changed until the cluster is initialized, and removed later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adopt: Option<AdoptionSpec>,
     /// Scheduled backups and continuous binary log archiving, for point-in-time recovery. Changes need no restart. Removing it leaves the store unchanged.
@@ -137,7 +137,7 @@ pub struct MySQLClusterSpec {
     /// Initializes the cluster from another cluster's backups. Without backup, time or beforeGtid, everything archived is restored. Can only be set at creation. Until the data is restored, a change starts the restore again. Remove it after the restore has succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<RestoreSpec>,
-    /// Makes the cluster a read-only standby of an external MySQL server, for a migration or disaster recovery. Can only be added at creation, and removed after the promotion. Changes need no restart.
+    /// Makes the cluster a read-only standby of an external MySQL server, for a migration or disaster recovery. Can be added or removed until the cluster has data, and removed after the promotion. Changes need no restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<SourceSpec>,
     /// Compares the definitions, rows and accounts of the replicas with those of the primary. It runs with the defaults if this field is absent. Changes need no restart.
@@ -209,7 +209,7 @@ fn default_option_file_key() -> String {
 pub struct StorageSpec {
     /// Volume size, such as 20Gi. Expansion requires StorageClass support and skips unused PVCs. Larger PVCs shrink only with replaceVolumes.
     pub size: Quantity,
-    /// StorageClass, which must honor fsync. Changing it requires replaceVolumes. If unset, each new PVC uses the current default class.
+    /// StorageClass, which must honor fsync. Once the cluster has started, changing it requires replaceVolumes. If unset, each new PVC uses the current default class.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage_class_name: Option<String>,
     /// Re-clone instances, one at a time, whose PVC has another storageClassName or is larger than size. Requires at least 3 instances. The old PVCs are retained as spec.rebuild specifies.

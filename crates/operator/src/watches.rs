@@ -68,7 +68,10 @@ pub(crate) fn start_watches(
     watches.add(&caches.backups, all(), |_| {}, trust_delete_events());
     watches.add_managed(&caches.jobs, |job| {
         if let Some(spec) = &mut job.spec {
-            spec.template = PodTemplateSpec::default();
+            spec.template = PodTemplateSpec {
+                metadata: None,
+                spec: spec.template.spec.take().map(strip_pod_spec),
+            };
         }
     });
     watches.add_managed(&caches.deployments, |_| {});

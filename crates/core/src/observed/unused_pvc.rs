@@ -71,7 +71,7 @@ impl Observed {
     /// The next record, with a new volume generation for the instance. It exceeds that of every
     /// existing PVC, so no old data is reused even after a status restore. `None` if the PVCs are
     /// not known yet.
-    pub(crate) fn record_with_new_volume(&self, ordinal: Ordinal) -> Option<Record> {
+    pub fn record_with_new_volume(&self, ordinal: Ordinal) -> Option<Record> {
         let unused = self
             .unused_pvcs
             .present()?

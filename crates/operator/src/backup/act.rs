@@ -29,6 +29,7 @@ use crate::k8s::merge::merge_patch;
 use crate::k8s::ownership::is_owned_by;
 use crate::k8s::params::{patch_params, post_params};
 use crate::metrics::ErrorStep;
+use crate::model::first_volumes::record_request;
 use crate::model::pvc_size::largest_size;
 use crate::model::pvc_usage::{has_retention_annotation, is_cluster_pvc};
 use crate::model::validated_spec::ValidatedSpec;
@@ -282,7 +283,9 @@ impl StepExecutor<'_> {
 
     /// Applies the PVC as the HA task would. An existing one may hold data and is left unchanged.
     async fn create_first_pvc(&self) -> Result<(), StepError> {
-        let pvc = self.spec()?.pvc(Ordinal(0), first_generation(self.cluster));
+        let spec = self.spec()?;
+        let mut pvc = spec.pvc(Ordinal(0), first_generation(self.cluster));
+        record_request(&spec.cluster, &mut pvc);
         let name = pvc.name_any();
         match self.get::<PersistentVolumeClaim>(&name).await? {
             Some(live) if is_cluster_pvc(self.cluster, &live) => return Ok(()),

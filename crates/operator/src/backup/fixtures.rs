@@ -120,6 +120,7 @@ pub(super) fn job(subject: &str, state: JobState) -> ObservedJob {
         created_at: MIDNIGHT,
         spec_hash: Some("current".into()),
         target_hash: None,
+        data_pvc: None,
         image: None,
         state,
     }

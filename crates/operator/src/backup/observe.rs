@@ -14,7 +14,7 @@ use wire::backup::{ArchiverStatus, PATH_STATUS};
 
 use super::archiving::ArchiverObservation;
 use super::encryption::outdated_archiver;
-use super::job::{JobState, ObservedJob, container_state, job_state, lost_with_node};
+use super::job::{JobState, ObservedJob, container_state, data_pvc, job_state, lost_with_node};
 use super::report::{sentence, to_seconds};
 use super::start_problem::{self, StartProblem};
 use crate::context::Context;
@@ -67,6 +67,7 @@ impl Observer<'_> {
             spec_hash: annotation(SPEC_HASH),
             target_hash: annotation(TARGET_HASH),
             image: main.and_then(|container| container.image.clone()),
+            data_pvc: data_pvc(&job),
             state,
         })
     }

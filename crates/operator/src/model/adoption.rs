@@ -60,7 +60,7 @@ pub(super) fn creator_uid(pvc: &PersistentVolumeClaim) -> Option<&str> {
 }
 
 /// The ordinal and generation of an instance's PVC. A user's copy has another name and is ignored.
-pub(super) fn pvc_identity(
+pub(crate) fn pvc_identity(
     cluster: &MySQLCluster,
     pvc: &PersistentVolumeClaim,
 ) -> Option<(u32, u32)> {
@@ -98,6 +98,7 @@ pub(super) fn has_foreign_data(cluster: &MySQLCluster, pvc: &PersistentVolumeCla
     let was_used = pvc_identity(cluster, pvc)
         .is_some_and(|(_, generation)| generation > 0 || pvc.labels().contains_key(labels::ROLE));
     was_used
+        && !super::first_volumes::is_unfulfilled_request(pvc)
         && pvc.metadata.deletion_timestamp.is_none()
         && !super::pvc_usage::is_cluster_pvc(cluster, pvc)
 }

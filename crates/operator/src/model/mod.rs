@@ -3,6 +3,7 @@
 pub(crate) mod adoption;
 pub(crate) mod disruption;
 pub(crate) mod earlier_volumes;
+pub(crate) mod first_volumes;
 pub(crate) mod image_history;
 pub(crate) mod maintenance;
 mod mark;

@@ -47,6 +47,8 @@ async fn unscheduled_cluster_causes_no_api_requests() {
         "type": "Normal", "reason": "WaitForPodScheduled", "message": "waiting",
     });
     env.api.put("v1", "events", event);
+    // After three minutes, the status reports once that the creation has stalled.
+    env.advance(Duration::from_mins(1)).await;
     let requests = requests_once_settled(&env, &operator).await;
     assert_eq!(env.status("shop")["situation"], "Bootstrapping");
     assert_eq!(requests, [] as [String; 0]);

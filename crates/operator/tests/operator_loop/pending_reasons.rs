@@ -43,9 +43,13 @@ async fn reports_provisioning_failure_until_pvc_is_bound() {
     env.simulation.lock().unwrap().unresponsive.insert(instance);
     let _process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 1}));
-    let pvc_exists = |env: &TestEnv| get_pvc(env).is_some();
-    env.wait_until("the PVC exists", WAIT_TIMEOUT, pvc_exists)
-        .await;
+    env.wait_until("the Pod is scheduled", WAIT_TIMEOUT, |env| {
+        env.api
+            .all("pods")
+            .iter()
+            .any(|pod| pod["status"]["podIP"].is_string())
+    })
+    .await;
     set_pvc_phase(&env, "Pending");
     emit_provisioning_failure(&env, &"uid-of-another".into(), "nothing of ours");
     let uid = get_pvc(&env).unwrap()["metadata"]["uid"].clone();
@@ -59,6 +63,10 @@ async fn reports_provisioning_failure_until_pvc_is_bound() {
         |env| status_message_contains(env, &expected),
     )
     .await;
+    assert!(status_message_contains(
+        &env,
+        "Set spec.storage.storageClassName"
+    ));
     set_pvc_phase(&env, "Bound");
     env.wait_until(
         "status.why no longer reports the unbound PVC",

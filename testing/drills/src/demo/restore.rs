@@ -22,7 +22,7 @@ pub(super) fn drop_table_and_restore(
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",
         "metadata": {"name": STORE_PVC, "namespace": name.namespace},
-        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "4Gi"}}},
     });
     harness.apply_text(&claim.to_string())?;
     let backup = json!({"store": store, "archiveEvery": "1s"});

@@ -128,3 +128,22 @@ fn changes_class_and_shrinks_under_load() {
     cluster.wait_until_healthy();
     cluster.stop_and_verify(writer);
 }
+
+#[test]
+fn storage_mistakes_are_corrected_by_applying_again() {
+    let spec = |storage| json!({"replicas": 1, "storage": storage});
+    let misspelled = spec(json!({"storageClassName": "lcoal", "size": "200Mi"}));
+    let cluster = ClusterFixture::create("first-attempt", &misspelled);
+    cluster.wait_for_explanation(&["storage class lcoal is not bound"]);
+
+    cluster.apply_spec(&spec(json!({"storageClassName": "local", "size": "200Mi"})));
+    cluster.wait_for_explanation(&["200Mi is too small", "apply the manifest again"]);
+
+    cluster.apply_spec(&spec(json!({"storageClassName": "local", "size": "1Gi"})));
+    cluster.wait_until_healthy();
+    let output = "--output=jsonpath={.items[*].metadata.name} {.items[*].status.capacity.storage}";
+    assert_eq!(
+        cluster.kubectl(&["get", "pvc", output]),
+        "data-shop-0-0 1Gi"
+    );
+}

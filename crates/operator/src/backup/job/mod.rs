@@ -31,6 +31,8 @@ pub(super) struct ObservedJob {
     pub target_hash: Option<String>,
     /// The MySQL image of its Pod.
     pub image: Option<String>,
+    /// The instance PVC onto which it restores.
+    pub data_pvc: Option<String>,
     pub state: JobState,
 }
 
@@ -61,6 +63,19 @@ impl ObservedJob {
         matches!(self.state, JobState::Starting | JobState::Stuck(_))
             && has_spec_changed(self.spec_hash.as_deref(), spec_hash)
     }
+}
+
+pub(super) fn data_pvc(job: &Job) -> Option<String> {
+    let volumes = job
+        .spec
+        .as_ref()?
+        .template
+        .spec
+        .as_ref()?
+        .volumes
+        .as_ref()?;
+    let data = volumes.iter().find(|volume| volume.name == "data")?;
+    Some(data.persistent_volume_claim.as_ref()?.claim_name.clone())
 }
 
 /// An unknown spec, such as that of an older operator's Job, counts as unchanged.

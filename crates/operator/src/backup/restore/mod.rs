@@ -101,6 +101,11 @@ impl RestoreSnapshot {
             .filter(|pvc| is_cluster_pvc(&self.cluster, pvc))
     }
 
+    /// Whether the Job's PVC was deleted or replaced, as after a correction of `spec.storage`.
+    fn has_lost_pvc(&self, job: &ObservedJob) -> bool {
+        job.data_pvc.is_some() && job.data_pvc != self.pvc().map(ResourceExt::name_any)
+    }
+
     fn volumes(&self) -> EarlierVolumes<'_> {
         EarlierVolumes::new(&self.cluster, self.pvcs.iter().map(|pvc| &**pvc))
     }
@@ -198,6 +203,7 @@ fn plan_phase(snapshot: &RestoreSnapshot, previous: &BackupReport) -> RestorePla
     let mut plan = match &snapshot.job {
         Some(job)
             if job.is_obsolete(snapshot.spec_hash.as_deref())
+                || snapshot.has_lost_pvc(job)
                 || target::is_job_outdated(&snapshot.cluster, job) =>
         {
             RestorePlan {

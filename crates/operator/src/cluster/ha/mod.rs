@@ -10,6 +10,7 @@ mod cleanup;
 mod decision;
 mod error;
 mod events;
+mod first_start;
 mod managed_cluster;
 mod metrics;
 mod notices;

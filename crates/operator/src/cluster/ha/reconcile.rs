@@ -33,7 +33,7 @@ use super::requeue::{
 };
 use super::status::comparison::PrimaryReport;
 use super::status::writer::{StatusWriter, report_invalid_record};
-use super::{backup, resource_requests};
+use super::{backup, first_start, resource_requests};
 use crate::agents::{AgentPool, AgentSnapshot, heartbeat_interval};
 use crate::context::agent_access::{agent_addresses, cached_ca};
 use crate::context::{Context, ResourceReport, SharedClusterState};
@@ -186,6 +186,14 @@ impl HaReconciler {
         let mut judgement = judge_classified(&classified);
         let mut plan = plan_classified(&classified, &judgement);
         backup::wait_for_restore(&self.cluster, &base, &observed, &mut judgement, &mut plan);
+        first_start::apply_corrections(
+            &self.cluster,
+            &base,
+            resources,
+            &observed,
+            &mut judgement,
+            &mut plan,
+        );
         Ok(PassDecision {
             budget: advise_budget(&classified),
             comparison: PrimaryReport::new(&observed, agents),

@@ -4,6 +4,7 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
+use crate::model::first_volumes::VOLUME_CANNOT_GROW;
 use crate::pki::PkiError;
 
 /// A failure to reconcile one object. The text is shown in the `Reconciled` condition.
@@ -19,8 +20,8 @@ pub(super) enum ReconcileError {
     /// The API server rejected a PVC expansion. The PVC's other fields were applied.
     #[error(
         "failed to expand PVC {pvc} from {current_size} to {desired_size}: {w}. The PVC keeps its size; other \
-         changes were applied. Allow expansion in the StorageClass or ResourceQuota, or revert \
-         spec.storage.size",
+         changes were applied. Revert spec.storage.size, raise the ResourceQuota, or allow \
+         expansion in the StorageClass if its driver supports that",
         w = api_error_message(source).trim_end_matches('.')
     )]
     PvcExpansionRejected {
@@ -263,7 +264,7 @@ impl ReconcileError {
     pub(super) fn reason(&self) -> &'static str {
         match self {
             Self::Api { .. } => "ApiRefused",
-            Self::PvcExpansionRejected { .. } => "VolumeCannotGrow",
+            Self::PvcExpansionRejected { .. } => VOLUME_CANNOT_GROW,
             Self::StorageClassMissing { .. } => "StorageClassMissing",
             Self::StorageClassUnknown { .. } => "StorageClassUnknown",
             Self::SettingsWait { .. } => "SettingsWait",

@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use crate::clusters::WAIT_TIMEOUT;
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{GROUP, NAMESPACE, TestEnv};
+use crate::first_start::{provision, pvcs, storage};
 use crate::volume_growth::{complete_resizes, sizes};
 
 const ARCHIVER_IP: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 1, 0, 1));
@@ -22,14 +23,15 @@ const ARCHIVER_IP: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 1, 0, 1));
 /// Jobs get a wall-clock creation timestamp, which the operator uses to detect overdue Pods.
 fn new_env(seed: u64, clusters: &[(&str, u32)]) -> TestEnv {
     let env = TestEnv::new(seed, clusters);
-    env.api.with_store(|store| {
-        store.admission = Some(|plural, object| {
-            if plural == "jobs" {
-                object["metadata"]["creationTimestamp"] = json!(jiff::Timestamp::now());
-            }
-        });
-    });
+    env.api
+        .with_store(|store| store.admission = Some(set_job_creation_time));
     env
+}
+
+fn set_job_creation_time(plural: &str, object: &mut Value) {
+    if plural == "jobs" {
+        object["metadata"]["creationTimestamp"] = json!(jiff::Timestamp::now());
+    }
 }
 
 fn store() -> Value {
@@ -311,4 +313,39 @@ async fn missing_crd_and_permissions_do_not_stop_the_cluster() {
     env.wait_until("Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
         .await;
     wait_for_reason(&env, "BackedUp", "NotInstalled").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn restore_continues_on_the_corrected_storage() {
+    for (class, claim) in [("fats", "data-shop-0-0"), ("slow", "data-shop-0-1")] {
+        let env = TestEnv::new(76, &[("shop", 3)]);
+        env.api.with_store(|store| {
+            store.admission = Some(|plural, object| {
+                set_job_creation_time(plural, object);
+                provision(plural, object);
+            });
+        });
+        let _process = OperatorProcess::start(&env, "operator-a", 0);
+        create_restored_cluster(&env);
+        crate::settings::update_spec(&env, &storage(class, "1Gi"));
+        wait_for(&env, "jobs", "shop-restore").await;
+        if class == "slow" {
+            let failed = json!({"failed": {"reason": "VolumeFull", "message": "No space."}});
+            finish_job(&env, "shop-restore", 1, &failed).await;
+        }
+        crate::settings::update_spec(&env, &storage("fast", "1Gi"));
+        let expected = format!("{claim} fast 1Gi");
+        env.wait_until(&expected, WAIT_TIMEOUT, |env| pvcs(env).contains(&expected))
+            .await;
+        let job = wait_for(&env, "jobs", "shop-restore").await;
+        assert!(job.to_string().contains(claim), "{job}");
+        finish_job(
+            &env,
+            "shop-restore",
+            0,
+            &json!({"restored": {"backup": "b1"}}),
+        )
+        .await;
+        wait_for_reason(&env, "Restored", "Restored").await;
+    }
 }

@@ -373,7 +373,7 @@ fn sync_pods(api: &FakeApi, simulation: &Mutex<SimulationState>) -> bool {
     });
     let mut busy = false;
     for (key, pod) in pods {
-        if images::sync_pod(api, &key, &pod) {
+        if images::sync_pod(api, &key, &pod) || sync_unschedulable_pod(api, &key, &pod) {
             continue;
         }
         let mut simulation = simulation.lock().unwrap();
@@ -390,6 +390,25 @@ fn sync_pods(api: &FakeApi, simulation: &Mutex<SimulationState>) -> bool {
         }
     }
     busy
+}
+
+/// Acts as the scheduler for a new Pod whose PVC is pending. Returns false for other Pods.
+fn sync_unschedulable_pod(api: &FakeApi, key: &ObjectKey, pod: &Value) -> bool {
+    let is_pending = |name| {
+        let pvc = api.get("persistentvolumeclaims", NAMESPACE, name);
+        pvc.is_some_and(|pvc| pvc["status"]["phase"] == "Pending")
+    };
+    if !pod["status"]["podIP"].is_null() || !mounted_pvcs(pod).any(is_pending) {
+        return false;
+    }
+    if pod["metadata"]["deletionTimestamp"].is_null() {
+        api.change("pods", &key.name, |pod| {
+            pod["status"]["conditions"] = json!([{"type": "PodScheduled", "status": "False"}]);
+        });
+    } else {
+        api.with_store(|store| store.remove(key));
+    }
+    true
 }
 
 enum PodTransition {

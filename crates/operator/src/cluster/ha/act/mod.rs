@@ -22,6 +22,7 @@ use kube::api::{Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
 use manifests::{ConflictPolicy, FieldManager, names};
 use serde_json::json;
+use tokio::sync::OnceCell;
 use tokio::time::Instant;
 use wire::CommandOutcome;
 
@@ -39,6 +40,7 @@ use crate::k8s::params::{delete_if_unchanged, patch_params, post_params};
 use crate::k8s::write_limits::ObjectPath;
 use crate::metrics::{CommandLabels, CommandOutcomeLabels};
 use crate::model::adoption::is_adoption_requested;
+use crate::model::first_volumes::record_request;
 use crate::model::pvc_usage::is_cluster_pvc;
 use crate::model::record;
 use crate::model::record::stored_ha_record;
@@ -71,9 +73,10 @@ pub(super) async fn execute_actions<'a>(
     ctx: &ActionContext<'_>,
     actions: &'a [Action],
 ) -> Vec<ExecutedAction<'a>> {
+    let first_pvcs = &OnceCell::new();
     join_all(actions.iter().map(|action| async move {
         let started_at = Instant::now();
-        let result = execute_action(ctx, action).await;
+        let result = execute_action(ctx, action, first_pvcs).await;
         ExecutedAction {
             action,
             result,
@@ -87,6 +90,7 @@ pub(super) async fn execute_actions<'a>(
 async fn execute_action(
     ctx: &ActionContext<'_>,
     action: &Action,
+    first_pvcs: &OnceCell<()>,
 ) -> Result<ActionOutcome, ActionError> {
     match action {
         Action::WriteRecord(record) => write_record(ctx, record).await,
@@ -96,7 +100,7 @@ async fn execute_action(
         Action::CreateInstance {
             ordinal,
             generation,
-        } => create_instance(ctx, *ordinal, *generation).await,
+        } => create_instance(ctx, *ordinal, *generation, first_pvcs).await,
         Action::DeletePod {
             ordinal,
             uid,
@@ -346,15 +350,22 @@ async fn update_fallback_endpoints(
 }
 
 /// Creates the PVC if it is missing, then the Pod. The names are deterministic, so the API server
-/// rejects duplicates.
+/// rejects duplicates. `first_pvcs` is set once this pass has created all PVCs of a new cluster.
 async fn create_instance(
     ctx: &ActionContext<'_>,
     ordinal: Ordinal,
     generation: u32,
+    first_pvcs: &OnceCell<()>,
 ) -> Result<ActionOutcome, ActionError> {
     let spec = ctx.valid_spec.ok_or(ActionError::NoValidSpec)?;
     let params = post_params(FieldManager::Pods);
-    ensure_pvc(ctx, spec, ordinal, generation).await?;
+    if ctx.judgement.situation == Situation::Bootstrapping && !is_adoption_requested(ctx.cluster) {
+        first_pvcs
+            .get_or_try_init(|| ensure_first_pvcs(ctx, spec))
+            .await?;
+    } else {
+        ensure_pvc(ctx, spec, ordinal, generation).await?;
+    }
     let pod = spec.pod(ordinal, generation);
     let api: Api<Pod> = namespaced_api(ctx);
     match api.create(&params, &pod).await {
@@ -398,6 +409,21 @@ async fn handle_existing_pod(
     Ok(ActionOutcome::Unchanged)
 }
 
+/// Creates all PVCs before any Pod. If a quota rejects one, those that wait for their first
+/// consumer stay unbound, and can be recreated with a smaller size.
+async fn ensure_first_pvcs(
+    ctx: &ActionContext<'_>,
+    spec: &ValidatedSpec,
+) -> Result<(), ActionError> {
+    let observed = ctx.observed;
+    for (&ordinal, instance) in &observed.instances {
+        if instance.pod.is_absent() && !observed.is_surplus(ordinal) {
+            ensure_pvc(ctx, spec, ordinal, observed.record.generation(ordinal)).await?;
+        }
+    }
+    Ok(())
+}
+
 /// Creates the PVC with server-side apply, so that the same field manager can update it later. An
 /// existing PVC may hold data and is left unchanged.
 async fn ensure_pvc(
@@ -406,7 +432,10 @@ async fn ensure_pvc(
     ordinal: Ordinal,
     generation: u32,
 ) -> Result<(), ActionError> {
-    let pvc = spec.pvc(ordinal, generation);
+    let mut pvc = spec.pvc(ordinal, generation);
+    if ctx.observed.record.primary.is_none() {
+        record_request(&spec.cluster, &mut pvc);
+    }
     let name = pvc.name_any();
     let failed = |source| ActionError::Create {
         object: format!("PVC {name}"),

@@ -1,11 +1,12 @@
 //! Reconciles the labels, owner reference and size of existing PVCs; the HA task creates and
-//! deletes them. PVCs only grow, and only while an instance uses them. A rejected expansion does
-//! not delay a change of deletion policy.
+//! deletes them, except as in [`unbound`]. PVCs only grow, and only while an instance uses them. A
+//! rejected expansion does not delay a change of deletion policy.
 
 pub(super) mod growth;
 pub(super) mod roles;
 pub(super) mod status;
 pub(super) mod storage_class;
+mod unbound;
 
 use std::sync::Arc;
 
@@ -20,6 +21,7 @@ use super::error::ReconcileError;
 use super::owned_objects::OwnedObjects;
 use super::pass::Pass;
 use crate::cluster::pvc_replacement::{has_other_class, is_created_for, mark_created_for};
+use crate::model::first_volumes::{preserve_request, was_never_bound};
 use crate::model::pvc_size::{is_auto_expanded, mark_auto_expanded, requested_size};
 use crate::model::pvc_usage::{has_retention_annotation, is_cluster_pvc, mounts_pvc};
 use crate::model::validated_spec::ValidatedSpec;
@@ -33,6 +35,15 @@ pub(super) async fn reconcile_pvcs(
 ) -> Result<(), ReconcileError> {
     let mut outcome = Ok(());
     for live in objects.pvcs.values() {
+        if unbound::is_obsolete(pass, &valid_spec.cluster, objects, live) {
+            let deleted = unbound::delete_if_obsolete(pass, &valid_spec.cluster, objects, live);
+            outcome = deleted.await.and(outcome);
+            continue;
+        }
+        // It is about to disappear, and applying it could create it again.
+        if was_never_bound(live) && live.metadata.deletion_timestamp.is_some() {
+            continue;
+        }
         let generation = numeric_label(live, labels::GENERATION);
         let identity = numeric_label(live, labels::ORDINAL).zip(generation);
         let Some((ordinal, generation)) = identity.filter(|_| is_cluster_pvc(pass.resource, live))
@@ -41,6 +52,7 @@ pub(super) async fn reconcile_pvcs(
         };
         let mut desired = valid_spec.pvc(Ordinal(ordinal), generation);
         preserve_immutable_fields(&mut desired, live);
+        preserve_request(&mut desired, live);
         let name = live.name_any();
         let is_mounted = objects.pods.values().any(|pod| mounts_pvc(pod, &name));
         let storage = &valid_spec.cluster.storage;

@@ -81,6 +81,11 @@ impl VolumeGrowth {
         let result = self.execute(pass, plan.step, &pvcs).await;
 
         let mut problems = Vec::new();
+        // This comes first, because the advice for the other problems would not help.
+        let shared = pvcs.iter().filter(|it| it.is_shared);
+        problems.extend(shared.map(|it| GrowthProblem::SharedFileSystem {
+            pvc: it.pvc.name_any(),
+        }));
         let at_limit = plan.at_limit.iter().filter_map(|index| pvcs.get(*index));
         problems.extend(at_limit.map(|it| GrowthProblem::LimitReached {
             pvc: it.pvc.name_any(),
@@ -93,10 +98,6 @@ impl VolumeGrowth {
                 .and_then(|it| it.rejection.clone()),
         );
         problems.extend(self.resizes.update(&pvcs, Instant::now()));
-        let shared = pvcs.iter().filter(|it| it.is_shared);
-        problems.extend(shared.map(|it| GrowthProblem::SharedFileSystem {
-            pvc: it.pvc.name_any(),
-        }));
         self.problems = Some(problems);
         result
     }

@@ -57,13 +57,15 @@ impl GrowthProblem {
             ),
             Self::Rejected { size, cause } => format!(
                 "Kubernetes rejects the expansion of the PVCs to {}, so they can fill up. Allow it \
-                 in the StorageClass, ResourceQuota or LimitRange. Cause: {}.",
+                 in the ResourceQuota or LimitRange, or in the StorageClass if its driver can \
+                 expand volumes. Cause: {}.",
                 format_bytes(*size),
                 cause.trim_end_matches('.')
             ),
             Self::ResizeStuck { pvc, cause } => format!(
                 "The expansion of PVC {pvc} is not completing, so it can fill up. Check its Events \
-                 and the provider's limits.{}",
+                 and the provider's limits. If the disk must be detached to grow, set \
+                 spec.offline until it has grown, which stops the cluster.{}",
                 cause
                     .as_ref()
                     .map(|cause| format!(" Cause: {}.", cause.trim_end_matches('.')))
