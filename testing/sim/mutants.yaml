@@ -496,15 +496,13 @@
     - file: crates/core/src/replication/replica_state/mod.rs
       find: |
         match &data.rollback {
-            Some(rollback) => {
-                classify_rollback(observed, ordinal, data, rollback, *failed_starts)
-            }
+            Some(rollback) => classify_rollback(observed, ordinal, data, rollback, starts),
             None => classify_stopped(observed, ordinal, agent, data),
         }
       put: |
         match &data.rollback {
             Some(rollback) if *failed_starts > 1_000 => {
-                classify_rollback(observed, ordinal, data, rollback, *failed_starts)
+                classify_rollback(observed, ordinal, data, rollback, starts)
             }
             Some(_) | None => classify_stopped(observed, ordinal, agent, data),
         }

@@ -208,8 +208,9 @@ async fn a_restore_reports_why_its_temporary_server_did_not_start() {
     backups.create(&source, &[0], &["--name=first"]).await;
     let target = unstarted_cluster().await;
     // mysqld logs errors for the missing plugins, but would start without them.
-    target.instances[0].append_to_my_cnf("plugin_load_add=a.so;b.so;c.so\nno_such_variable=1");
+    target.instances[0].append_to_my_cnf("plugin_load_add=a.so;b.so;c.so");
+    target.instances[0].append_to_my_cnf("default_tmp_storage_engine=typo");
     let error = backups.restore_into(&target.instances[0], &[]).await;
     let message = error.unwrap_err().to_problem().message;
-    assert_contains(&message, &["spec.config", "'no_such_variable=1'"]);
+    assert_contains(&message, &["spec.config", "storage engine: typo"]);
 }
