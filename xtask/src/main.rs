@@ -1,10 +1,11 @@
-//! The entry point of `cargo xtask`.
+//! The tasks of `cargo xtask`. The launcher in testing/host builds and runs this program.
 
 mod commands;
 
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use testbed::host::format_error_chain;
 
 /// Development tasks for Katazuke.
 #[derive(Debug, Parser)]
@@ -81,7 +82,7 @@ fn main() -> ExitCode {
     match done {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("error: {}", commands::format_error_chain(error.as_ref()));
+            eprintln!("error: {}", format_error_chain(error.as_ref()));
             ExitCode::FAILURE
         }
     }

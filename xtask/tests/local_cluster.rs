@@ -36,7 +36,7 @@ impl HostGuard {
             "a local cluster is up; take it down first (cargo xtask cluster down): {found:#?}"
         );
         // Modules add sysctls, so they are loaded before the snapshot.
-        cluster::prepare_kernel().unwrap();
+        testbed::host::prepare_kernel().unwrap();
         Self {
             before: HostSnapshot::take().unwrap(),
             used: Cell::new(false),
@@ -47,6 +47,7 @@ impl HostGuard {
     fn up(&self, nodes: u8) -> Cluster {
         let cluster = cluster::up(&UpOptions {
             nodes,
+            mysql: vec![testbed::image::MysqlImage::V9_7],
             existing: ExistingClusterPolicy::Keep,
             progress: Progress::stderr(),
         });

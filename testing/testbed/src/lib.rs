@@ -4,7 +4,6 @@
 pub mod cluster;
 pub mod drivers;
 pub mod harness;
-pub mod host;
 pub mod image;
 pub mod object_store;
 pub mod profile;
@@ -13,3 +12,5 @@ pub mod source_edit;
 pub mod stale_api;
 pub mod terminal;
 pub mod workload;
+
+pub use host;

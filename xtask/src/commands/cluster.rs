@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand, ValueEnum};
 use testbed::cluster::{self, Cluster, ClusterError, ExistingClusterPolicy, UpOptions};
 use testbed::host::Progress;
-use testbed::image::{BuildProfile, ImageError, load_katazuke};
+use testbed::image::{BuildProfile, ImageError, MysqlImage, load_katazuke};
 
 use super::TaskResult;
 
@@ -126,6 +126,7 @@ fn up(nodes: u8, existing: ExistingClusterPolicy) -> TaskResult {
     let progress = Progress::stderr();
     let cluster = cluster::up(&UpOptions {
         nodes,
+        mysql: MysqlImage::available(&progress),
         existing,
         progress,
     })?;

@@ -20,15 +20,3 @@ pub(crate) mod workload;
 
 /// A task's exit code, or an error to print.
 pub(crate) type TaskResult = Result<std::process::ExitCode, Box<dyn std::error::Error>>;
-
-/// Formats an error followed by its sources.
-pub(crate) fn format_error_chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text.push_str(": ");
-        text.push_str(&error.to_string());
-        cause = error.source();
-    }
-    text
-}

@@ -19,7 +19,7 @@ use report::StepReport;
 use results::{ResultStore, StoredResult};
 use step::Step;
 use testbed::cluster;
-use testbed::host::{HostError, check_prerequisites};
+use testbed::host::{HostError, Needs, check_prerequisites};
 use testbed::image::MysqlImage;
 use testbed::terminal::Terminal;
 
@@ -74,7 +74,7 @@ fn run_steps(
 ) -> Result<bool, TestRunError> {
     let needs_kubernetes = steps.iter().any(|(tier, _)| tier.needs_kubernetes());
     if needs_kubernetes {
-        check_prerequisites()?;
+        check_prerequisites(Needs::LocalCluster)?;
     }
     let mut terminal = Terminal::new();
     let mut reports = Vec::new();

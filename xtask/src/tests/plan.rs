@@ -3,7 +3,7 @@
 use clap::ValueEnum;
 use testbed::profile::Profile;
 
-use super::step::Action::{Cargo, Go, Xtask};
+use super::step::Action::{Cargo, Go, OnOldestKubernetes, Xtask};
 use super::step::{Action, Fixture, Step, Tests};
 use super::tier::{Scope, Tier};
 
@@ -174,7 +174,11 @@ fn full(tier: Tier) -> Vec<Step> {
             step("verify", 10, mysqld("lost_writes", &[], 2)),
         ],
         Tier::Conformance => quick_and(&[step("MySQL model", 20, mysqld("model", &[], 1))]),
-        Tier::Alerts | Tier::Packaging | Tier::Apiserver => quick(tier),
+        Tier::Alerts | Tier::Packaging => quick(tier),
+        Tier::Apiserver => {
+            let oldest = OnOldestKubernetes("test --tier apiserver");
+            quick_and(&[step("oldest Kubernetes", 30, oldest)])
+        }
         Tier::LocalCluster => {
             let lifecycle = tests("local_cluster", &[], 1, Fixture::None);
             quick_and(&[step("up, faults and down", 60, lifecycle)])
@@ -206,7 +210,7 @@ fn full(tier: Tier) -> Vec<Step> {
             step("comparison and repair", 30, e2e(&["consistency::"], 1)),
             step("restricted platforms and TLS", 30, e2e(&["platform::"], 1)),
             step("log space and storage changes", 40, e2e(&["storage::"], 1)),
-            step("backup and restore", 30, e2e(&["backup::"], 1)),
+            step("backup and restore", 60, e2e(&["backup::"], 1)),
             step("restore of a predecessor", 30, e2e(&["predecessor::"], 1)),
             step("migrations and standbys", 30, e2e(&["standby::"], 1)),
             step("MySQL 8.4 image", 15, e2e(&["mysql_image::"], 1)),
@@ -215,6 +219,11 @@ fn full(tier: Tier) -> Vec<Step> {
         Tier::Install => quick_and(&installation_steps()),
         Tier::Demo => quick_and(&[
             step("demo on MySQL 8.4", 20, Xtask("demo --mysql 8.4")),
+            step(
+                "demo on the oldest Kubernetes",
+                20,
+                OnOldestKubernetes("demo"),
+            ),
             step("demo --context", 30, e2e(&["demo_context::"], 1)),
         ]),
         Tier::Drills => vec![
@@ -238,6 +247,7 @@ fn installation_steps() -> Vec<Step> {
         step("its deletion", 10, e2e(&["helm_namespace_deletion::"], 1)),
         step("Helm 3", 15, e2e(&["helm_3::"], 1)),
         step("tutorial", 20, e2e(&["tutorial::"], 1)),
+        step("README", 90, e2e(&["readme_install::"], 1)),
         step("Flux", 30, e2e(&["flux::"], 1)),
         step("Argo CD", 45, e2e(&["argo_cd::"], 1)),
     ]

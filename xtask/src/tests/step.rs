@@ -4,7 +4,9 @@ use std::process::{Command, Stdio};
 
 use crate::process::{StepError, cargo, run_with_timeout, with_mysqld, with_seaweedfs, xtask};
 use testbed::cluster;
-use testbed::host::{Progress, go_command, local_kube, node_modules, run};
+use testbed::host::{
+    KUBERNETES_VARIABLE, OLDEST_KUBERNETES, Progress, go_command, local_kube, node_modules, run,
+};
 use testbed::image::{MysqlImage, mysql_root};
 use testbed::profile::Profile;
 
@@ -25,6 +27,8 @@ pub(super) enum Action {
     /// A `go` subcommand on all packages of hack/local-cluster.
     Go(&'static str),
     Tests(Tests),
+    /// Like `Xtask`, on the oldest Kubernetes version that Katazuke supports.
+    OnOldestKubernetes(&'static str),
 }
 
 /// Tests from one integration test target.
@@ -63,6 +67,10 @@ impl Step {
                 // Downloads the modules and fills Go's build cache.
                 local_kube(&Progress::stderr())?;
                 run_with_timeout(go_command(subcommand).arg("./..."), minutes)
+            }
+            Action::OnOldestKubernetes(arguments) => {
+                let mut command = xtask(arguments)?;
+                run_with_timeout(command.env(KUBERNETES_VARIABLE, OLDEST_KUBERNETES), minutes)
             }
             Action::Tests(tests) => tests.run(mysql, minutes),
         }

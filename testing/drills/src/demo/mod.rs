@@ -28,8 +28,8 @@ use operator_killer::OperatorKiller;
 use testbed::cluster::{CLIENT_NAMESPACE, Cluster, ExistingClusterPolicy, UpOptions, up};
 use testbed::drivers::Driver;
 use testbed::harness::{MysqlClusterName, TestHarness};
-use testbed::host::{check_prerequisites, project_root};
-use testbed::image::{BuildProfile, MysqlImage, build_katazuke, load_katazuke};
+use testbed::host::{Needs, check_prerequisites, local_kube, project_root};
+use testbed::image::{BuildProfile, MysqlImage, build_katazuke, load_katazuke, unpack_images};
 use testbed::terminal::Terminal;
 use testbed::workload::{RunArguments, WriteHistory, Writer};
 
@@ -69,7 +69,7 @@ pub fn demo(
 ) -> Result<DemoReport, DemoError> {
     mysql.check_available()?;
     let mut terminal = Terminal::new();
-    let harness = start_test_bed(BuildProfile::Debug, &mut terminal)?;
+    let harness = start_test_bed_with(BuildProfile::Debug, mysql, &mut terminal)?;
     Driver::Go.install(&terminal.progress())?;
     let nuisance = match operator {
         OperatorDisruption::Undisturbed => None,
@@ -123,14 +123,26 @@ pub fn start_test_bed(
     build: BuildProfile,
     terminal: &mut Terminal,
 ) -> Result<TestHarness, DemoError> {
+    start_test_bed_with(build, MysqlImage::default(), terminal)
+}
+
+fn start_test_bed_with(
+    build: BuildProfile,
+    mysql: MysqlImage,
+    terminal: &mut Terminal,
+) -> Result<TestHarness, DemoError> {
     terminal.log("checking prerequisites");
-    check_prerequisites()?;
-    testbed::cluster::prepare_kernel()?;
+    check_prerequisites(Needs::LocalCluster)?;
     terminal.log("building katazuke (several minutes the first time)");
-    build_katazuke(build)?;
     let progress = terminal.progress();
+    std::thread::scope(|scope| {
+        // Fills the cache while Cargo compiles. If this fails, `up` fails alike and reports it.
+        scope.spawn(|| unpack_images(&local_kube(&progress)?, &[mysql], &progress));
+        build_katazuke(build)
+    })?;
     let cluster: Cluster = up(&UpOptions {
         nodes: 3,
+        mysql: vec![mysql],
         existing: ExistingClusterPolicy::Replace,
         progress,
     })?;

@@ -5,61 +5,16 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::{AccessFlags, Pid, access};
+use nix::unistd::Pid;
 
-use crate::host::{HostError, create_folder, read, write};
+pub(super) use crate::host::cgroup::{MOUNT_POINT, Version};
+use crate::host::cgroup::{freezer, hierarchy_of};
+use crate::host::{HostError, cgroup_v2, create_folder, read, write};
 
+use super::ClusterError;
 use super::layout::PREFIX;
-use super::{ClusterError, cgroup_v2};
 
-/// The v2 hierarchy, or the directory of the v1 hierarchies.
-pub(super) const MOUNT_POINT: &str = "/sys/fs/cgroup";
 const TIMEOUT_SECONDS: u64 = 30;
-
-/// The cgroup version of this machine. The hybrid layout counts as v1.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Version {
-    V1,
-    V2,
-}
-
-impl Version {
-    pub(super) fn detect() -> Self {
-        if Path::new(MOUNT_POINT).join("cgroup.controllers").exists() {
-            Self::V2
-        } else {
-            Self::V1
-        }
-    }
-}
-
-/// Checks that the cluster's cgroups can be created.
-pub(super) fn check() -> Result<(), ClusterError> {
-    let root = freezer();
-    let procs = root.join("cgroup.procs");
-    if !procs.exists() {
-        return Err(ClusterError::CgroupNotMounted);
-    }
-    if access(&procs, AccessFlags::W_OK).is_err() {
-        return Err(ClusterError::CgroupReadOnly { path: root });
-    }
-    match Version::detect() {
-        Version::V1 => Ok(()),
-        Version::V2 => cgroup_v2::check(&root),
-    }
-}
-
-fn hierarchy_of(v1_controller: &str) -> PathBuf {
-    match Version::detect() {
-        Version::V1 => Path::new(MOUNT_POINT).join(v1_controller),
-        Version::V2 => MOUNT_POINT.into(),
-    }
-}
-
-/// The hierarchy in which processes are tracked and frozen.
-fn freezer() -> PathBuf {
-    hierarchy_of("freezer")
-}
 
 fn hierarchies() -> Result<Vec<PathBuf>, ClusterError> {
     match Version::detect() {

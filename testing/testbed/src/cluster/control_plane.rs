@@ -157,10 +157,11 @@ fn api_server_args(layout: &Layout) -> Vec<OsString> {
         flag("authorization-mode", "Node,RBAC"),
         flag("enable-admission-plugins", "NodeRestriction"),
         // Tests use this API, which is off by default in 1.34, in place of mutating webhooks.
+        // With this gate, 1.32 becomes ready only if it serves the alpha version.
         flag("feature-gates", "MutatingAdmissionPolicy=true"),
         flag(
             "runtime-config",
-            "admissionregistration.k8s.io/v1beta1=true",
+            "admissionregistration.k8s.io/v1beta1=true,admissionregistration.k8s.io/v1alpha1=true",
         ),
         "--allow-privileged".into(),
         // There is no kube-proxy beside the API server: it dials Pods, not Services.

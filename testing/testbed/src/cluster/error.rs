@@ -15,30 +15,6 @@ pub enum ClusterError {
     Workload(#[from] WorkloadError),
     #[error(transparent)]
     Image(#[from] ImageError),
-    #[error(
-        "the local cluster needs cgroups; mount cgroup v2 at /sys/fs/cgroup, or the cgroup v1 freezer at /sys/fs/cgroup/freezer"
-    )]
-    CgroupNotMounted,
-    #[error(
-        "{path} is not writable, so the local cluster cannot create cgroups; run it on the host or in a privileged container"
-    )]
-    CgroupReadOnly { path: PathBuf },
-    #[error(
-        "the kubelet cannot start because the cgroup controllers {missing} are not available in /sys/fs/cgroup; enable them in the kernel, or delegate them to this container"
-    )]
-    CgroupControllers { missing: String },
-    /// The no-internal-processes rule applies to the root of a cgroup namespace.
-    #[error(
-        "the root of this cgroup namespace contains processes, so controllers cannot be enabled for the nodes; move the processes in /sys/fs/cgroup/cgroup.procs to a child cgroup, or start the container with --cgroupns=host"
-    )]
-    CgroupRootPopulated,
-    /// `modprobe` failed.
-    #[error("the local cluster needs the kernel module {module}; install and load it")]
-    KernelModule {
-        module: &'static str,
-        /// The error of `modprobe`.
-        source: HostError,
-    },
     /// `cargo xtask cgroup-v2-test` failed.
     #[error("the cgroup v2 test failed: {problem}")]
     GuestTest { problem: String },

@@ -7,9 +7,9 @@ use std::process::Command;
 
 use serde::{Deserialize, Serialize};
 
-use crate::host::{create_folder, read, run, write};
+use crate::host::{cgroup_v2, create_folder, read, run, write};
 
-use super::{ClusterError, cgroup, cgroup_v2};
+use super::{ClusterError, cgroup};
 
 /// The kubelet sets these, see its setupKernelTunables. Others that it or
 /// kube-proxy set belong to a network namespace and vanish with it.

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::host::{read, run};
+use crate::host::{cgroup_v2, read, run};
 
 use super::layout::{API_ON_HOST, Layout, OWNER_FILE};
-use super::{ClusterError, cgroup, cgroup_v2, host_changes, process};
+use super::{ClusterError, cgroup, host_changes, process};
 
 /// Sysctls that change independently of the cluster, such as counters.
 const VOLATILE_SETTINGS: [&str; 12] = [

@@ -6,8 +6,10 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::host::{Progress, ensure_packages, local_kube, read, remove_folder, write};
-use crate::image::unpack_images;
+use crate::host::{
+    Progress, ensure_packages, local_kube, prepare_kernel, read, remove_folder, write,
+};
+use crate::image::{MysqlImage, unpack_images};
 
 use super::layout::{
     API_ON_HOST, CLIENT_NAMESPACE, CONTROL_PLANE, Layout, NodeNumber, STARTUP_CGROUP,
@@ -15,8 +17,8 @@ use super::layout::{
 use super::ownership::{self, Owner, StateLock};
 use super::{Cluster, ClusterError};
 use super::{
-    addons, certificates, cgroup, client_host, control_plane, host_changes, kernel, network, node,
-    process, ready, teardown,
+    addons, certificates, cgroup, client_host, control_plane, host_changes, network, node, process,
+    ready, teardown,
 };
 
 /// Options for [`up`].
@@ -24,6 +26,8 @@ use super::{
 pub struct UpOptions {
     /// How many nodes.
     pub nodes: u8,
+    /// The MySQL images that the nodes get.
+    pub mysql: Vec<MysqlImage>,
     /// What to do with a cluster that runs already.
     pub existing: ExistingClusterPolicy,
     /// Where to say what is being done.
@@ -63,7 +67,7 @@ pub fn up(options: &UpOptions) -> Result<Cluster, ClusterError> {
     up_with(options, || {
         ensure_packages(&options.progress)?;
         let programs = local_kube(&options.progress)?;
-        let images = unpack_images(&programs, &options.progress)?;
+        let images = unpack_images(&programs, &options.mysql, &options.progress)?;
         Ok(Artifacts {
             localkube: programs.localkube,
             install_images: Box::new(move |root| Ok(images.copy_to(root)?)),
@@ -76,7 +80,7 @@ pub(super) fn up_with(
     options: &UpOptions,
     build: impl FnOnce() -> Result<Artifacts, ClusterError>,
 ) -> Result<Cluster, ClusterError> {
-    kernel::prepare_kernel()?;
+    prepare_kernel()?;
     let layout = Layout::of_this_checkout();
     let nodes = NodeNumber::first(options.nodes)?;
     let progress = options.progress;

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::host::{
-    HostError, Progress, build_if_missing, cache_folder, ensure_programs, hash_inputs,
-    project_root, python_environment, read, run, write,
+    GO_UNOPTIMIZED, HostError, Progress, build_if_missing, cache_folder, ensure_programs,
+    hash_inputs, project_root, python_environment, read, run, write,
 };
 
 /// A MySQL driver with its usual connection pool.
@@ -43,9 +43,11 @@ impl Driver {
         Ok(match self {
             Self::Go => {
                 let files = ["go.mod", "go.sum", "main.go"];
-                let script =
-                    "CGO_ENABLED=0 GOWORK=off go build -trimpath -buildvcs=false -o client";
-                vec![self.build(&files, script, progress)?.join("client").into()]
+                // With the volume driver's flags, Go reuses its compiled standard library.
+                let script = format!(
+                    "CGO_ENABLED=0 GOWORK=off go build -trimpath -buildvcs=false '{GO_UNOPTIMIZED}' -o client"
+                );
+                vec![self.build(&files, &script, progress)?.join("client").into()]
             }
             Self::Java => {
                 let programs = [("javac", "default-jdk-headless"), ("mvn", "maven")];

@@ -21,7 +21,7 @@ pub use unpacked::{UnpackedImages, unpack_images};
 
 /// mysqld and its client.
 pub const MYSQL: &str = "localhost/katazuke/mysql:9.7";
-/// MySQL 8.4, resembling the official image. Nodes have it if micromamba is installed.
+/// MySQL 8.4, resembling the official image. `cluster up` loads it if micromamba is installed.
 pub const MYSQL_8_4: &str = "localhost/katazuke/mysql:8.4";
 /// The operator and agent image.
 pub const KATAZUKE: &str = "localhost/katazuke/katazuke:dev";

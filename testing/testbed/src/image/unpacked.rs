@@ -29,13 +29,11 @@ pub struct UnpackedImages {
 /// Unpacks the images unless they are cached.
 pub fn unpack_images(
     programs: &LocalKube,
+    mysql: &[MysqlImage],
     progress: &Progress,
 ) -> Result<UnpackedImages, ImageError> {
-    let mut mysql = vec![MysqlImage::V9_7.archive(progress)?];
-    match MysqlImage::V8_4.check_available() {
-        Ok(()) => mysql.push(MysqlImage::V8_4.archive(progress)?),
-        Err(reason) => progress.step(&format!("skipping an optional image: {reason}")),
-    }
+    let archives = mysql.iter().map(|image| image.archive(progress));
+    let mysql = archives.collect::<Result<Vec<_>, _>>()?;
     let folder = cache_folder().join(format!("images-{}", cache_key(&mysql, programs)?));
     let root = folder.join("root");
     build_if_missing(&root, || {

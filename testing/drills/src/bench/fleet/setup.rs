@@ -6,8 +6,8 @@ use std::process::Command;
 use manifests::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT};
 use testbed::cluster::{ExistingClusterPolicy, UpOptions, up};
 use testbed::harness::TestHarness;
-use testbed::host::{check_prerequisites, project_root, run};
-use testbed::image::load_program;
+use testbed::host::{Needs, check_prerequisites, project_root, run};
+use testbed::image::{MysqlImage, load_program};
 use testbed::terminal::Terminal;
 
 use super::{FleetError, usage};
@@ -21,9 +21,10 @@ const FLEET_RESOURCES: &str = r#"[
 ]"#;
 
 pub(super) fn start_cluster(terminal: &Terminal) -> Result<TestHarness, FleetError> {
-    check_prerequisites()?;
+    check_prerequisites(Needs::LocalCluster)?;
     let cluster = up(&UpOptions {
         nodes: 3,
+        mysql: vec![MysqlImage::V9_7],
         existing: ExistingClusterPolicy::Replace,
         progress: terminal.progress(),
     })?;

@@ -8,9 +8,9 @@ use crate::cluster::layout::API_SERVICE_ADDRESS;
 use crate::cluster::up::{Artifacts, up_with};
 use crate::cluster::{
     Cluster, ClusterError, ExistingClusterPolicy, HostSnapshot, Node, UpOptions, cgroup, down,
-    leftovers, limit_memory, limit_write_iops, prepare_kernel, process,
+    leftovers, limit_memory, limit_write_iops, process,
 };
-use crate::host::{Progress, read, rename, run, succeeds, write};
+use crate::host::{Progress, prepare_kernel, read, rename, run, succeeds, write};
 use crate::image::MYSQL;
 
 use super::{GUEST_PARAMETER, PASSED, failure};
@@ -100,6 +100,8 @@ fn check_unusable_cgroups() -> Result<(), ClusterError> {
 fn start_cluster() -> Result<Cluster, ClusterError> {
     let options = UpOptions {
         nodes: 1,
+        // The host has unpacked the images.
+        mysql: Vec::new(),
         existing: ExistingClusterPolicy::Replace,
         progress: Progress::stderr(),
     };

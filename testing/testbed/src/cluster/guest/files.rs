@@ -8,7 +8,7 @@ use crate::host::{
     Progress, build_if_missing, cache_folder, download_package, hash_inputs, local_kube,
     remove_file, remove_folder, rename, run, write,
 };
-use crate::image::unpack_images;
+use crate::image::{MysqlImage, unpack_images};
 use crate::workload::xtask_binary;
 
 use super::failure;
@@ -62,7 +62,7 @@ pub(super) fn root_disk(folder: &Path, progress: &Progress) -> Result<PathBuf, C
     let disk = folder.join("disk.img");
     remove_folder(&tree)?;
     remove_file(&disk)?;
-    unpack_images(&programs, progress)?.copy_to(&tree.join("images"))?;
+    unpack_images(&programs, &[MysqlImage::V9_7], progress)?.copy_to(&tree.join("images"))?;
     write(&tree.join("test.sh"), TEST)?;
     for (file, path) in [
         ("cache-path", cache_folder()),

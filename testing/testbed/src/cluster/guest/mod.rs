@@ -6,8 +6,8 @@ mod files;
 mod qemu;
 
 use crate::host::{
-    Progress, check_prerequisites, create_folder, ensure_packages, ensure_programs, project_root,
-    remove_file,
+    Needs, Progress, check_prerequisites, create_folder, ensure_packages, ensure_programs,
+    project_root, remove_file,
 };
 
 use super::ClusterError;
@@ -29,7 +29,7 @@ const PASSED: &str = "all cgroup v2 checks passed";
 /// Boots the guest and waits for the result of [`run_checks`].
 pub fn test_cgroup_v2(timeout_minutes: u32, progress: &Progress) -> Result<(), ClusterError> {
     progress.step("preparing the cgroup v2 guest");
-    check_prerequisites()?;
+    check_prerequisites(Needs::LocalCluster)?;
     ensure_packages(progress)?;
     ensure_programs(&PROGRAMS, progress)?;
     let kernel = files::kernel(progress)?;

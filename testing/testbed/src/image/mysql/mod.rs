@@ -57,6 +57,16 @@ impl MysqlImage {
         Ok(())
     }
 
+    /// The images that this machine can build.
+    pub fn available(progress: &Progress) -> Vec<Self> {
+        let mut images = vec![Self::V9_7];
+        match Self::V8_4.check_available() {
+            Ok(()) => images.push(Self::V8_4),
+            Err(reason) => progress.step(&format!("skipping an optional image: {reason}")),
+        }
+        images
+    }
+
     /// Builds the image archive, or finds it in the cache.
     pub fn archive(self, progress: &Progress) -> Result<PathBuf, ImageError> {
         self.check_available()?;

@@ -11,7 +11,7 @@ use super::{
 };
 
 /// A program and the Debian package that has it.
-const PROGRAMS: [(&str, &str); 19] = [
+const PROGRAMS: [(&str, &str); 18] = [
     ("containerd", "containerd"),
     ("ctr", "containerd"),
     ("runc", "runc"),
@@ -31,7 +31,6 @@ const PROGRAMS: [(&str, &str); 19] = [
     ("nsenter", "util-linux"),
     ("setpriv", "util-linux"),
     ("unshare", "util-linux"),
-    ("sha256sum", "coreutils"),
     ("strip", "binutils"),
     ("sysctl", "procps"),
 ];

@@ -105,15 +105,17 @@ fn output_suffix(text: &str) -> String {
     text[start..].to_owned()
 }
 
-/// `sha256sum`: hashing half a gigabyte with an unoptimised crate takes longer
-/// than building the image.
+/// The SHA-256 digest of a file, in hexadecimal.
 pub fn sha256(path: &Path) -> Result<String, HostError> {
-    let output = run(Command::new("sha256sum").arg("--").arg(path))?;
-    Ok(output
-        .trim_start_matches('\\')
-        .chars()
-        .take_while(char::is_ascii_hexdigit)
-        .collect())
+    let mut hash = Sha256::new();
+    std::fs::File::open(path)
+        .and_then(|mut file| std::io::copy(&mut file, &mut hash))
+        .map_err(|source| HostError::File {
+            operation: "read",
+            path: path.into(),
+            source,
+        })?;
+    Ok(format!("{:x}", hash.finalize()))
 }
 
 /// Hashes build inputs into a cache key.

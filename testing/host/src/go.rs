@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::kubernetes::{KubernetesSource, PREBUILT_PACKAGES};
+use super::kubernetes::{DEFAULT_PACKAGES, KubernetesSource};
 use super::run::symlink;
 use super::{
     HostError, Progress, build_if_missing, cache_folder, conda_environment, hash_inputs,
@@ -13,7 +13,7 @@ use super::{
 };
 
 /// The project's own programs are mostly idle, and compile faster unoptimized.
-const UNOPTIMIZED: &str = "-gcflags=all=-N -l -dwarf=false";
+pub const GO_UNOPTIMIZED: &str = "-gcflags=all=-N -l -dwarf=false";
 /// Links in Kubernetes, without cloud provider code.
 const WITH_KUBERNETES: &str = "-tags=kubernetes,providerless";
 
@@ -30,15 +30,15 @@ pub struct LocalKube {
 pub fn local_kube(progress: &Progress) -> Result<LocalKube, HostError> {
     let source = KubernetesSource::detect()?;
     let prebuilt = match source {
-        KubernetesSource::Prebuilt => {
-            Some(conda_environment("kubernetes", &PREBUILT_PACKAGES, progress)?.join("bin"))
+        KubernetesSource::Prebuilt(packages) => {
+            Some(conda_environment("kubernetes", packages, progress)?.join("bin"))
         }
         KubernetesSource::Compiled => None,
     };
     let key = hash_inputs(&[
         &hash_sources(&module_dir())?,
         build_flag(source),
-        &PREBUILT_PACKAGES.join(" "),
+        &format!("{source:?}"),
     ]);
     let folder = cache_folder().join(format!("localkube-{key}"));
     let built = LocalKube {
@@ -57,7 +57,7 @@ pub fn local_kube(progress: &Progress) -> Result<LocalKube, HostError> {
 /// `go SUBCOMMAND` (`vet`, `test`, `build` or `list`) in hack/local-cluster. It has the
 /// flags of the default build, so it shares Go's build cache with [`local_kube`].
 pub fn go_command(subcommand: &str) -> Command {
-    let mut go = go_command_for(KubernetesSource::Prebuilt, subcommand);
+    let mut go = go_command_for(KubernetesSource::Prebuilt(&DEFAULT_PACKAGES), subcommand);
     if subcommand == "test" {
         // Its built-in subset of `go vet` would analyze all dependencies a second time.
         go.arg("-vet=off");
@@ -70,6 +70,9 @@ fn go_command_for(source: KubernetesSource, subcommand: &str) -> Command {
     go.current_dir(module_dir())
         .env("CGO_ENABLED", "0")
         .env("GOWORK", "off")
+        // The compiler otherwise spends much of its time collecting garbage.
+        .env("GOGC", "800")
+        .env("GOMEMLIMIT", "2GiB")
         .args([
             subcommand,
             "-trimpath",
@@ -81,7 +84,7 @@ fn go_command_for(source: KubernetesSource, subcommand: &str) -> Command {
 
 fn build_flag(source: KubernetesSource) -> &'static str {
     match source {
-        KubernetesSource::Prebuilt => UNOPTIMIZED,
+        KubernetesSource::Prebuilt(_) => GO_UNOPTIMIZED,
         KubernetesSource::Compiled => WITH_KUBERNETES,
     }
 }
@@ -97,7 +100,7 @@ fn build_binaries(
 ) -> Result<(), HostError> {
     check_go()?;
     let linker_flags = match source {
-        KubernetesSource::Prebuilt => {
+        KubernetesSource::Prebuilt(_) => {
             progress.step("compiling the local cluster's volume driver with Go (a few minutes the first time)");
             "-s -w".to_owned()
         }

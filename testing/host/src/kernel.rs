@@ -3,9 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::host::{HostError, read, run, succeeds};
-
-use super::{ClusterError, cgroup};
+use super::{HostError, cgroup, read, run, succeeds};
 
 /// Loading on demand is not enough: kube-proxy writes the sysctls of
 /// `nf_conntrack` before it adds a rule, and `loop` depends on udev.
@@ -20,9 +18,9 @@ const MODULES: [&str; 7] = [
 ];
 
 /// Checks for root and usable cgroups, and loads missing kernel modules. They stay loaded.
-pub fn prepare_kernel() -> Result<(), ClusterError> {
+pub fn prepare_kernel() -> Result<(), HostError> {
     if !nix::unistd::geteuid().is_root() {
-        return Err(HostError::NotRoot.into());
+        return Err(HostError::NotRoot);
     }
     cgroup::check()?;
     let release = read(Path::new("/proc/sys/kernel/osrelease"))?;
@@ -32,8 +30,12 @@ pub fn prepare_kernel() -> Result<(), ClusterError> {
     }
     for module in MODULES {
         if !Path::new("/sys/module").join(module).exists() {
-            run(Command::new("modprobe").arg(module))
-                .map_err(|source| ClusterError::KernelModule { module, source })?;
+            run(Command::new("modprobe").arg(module)).map_err(|source| {
+                HostError::KernelModule {
+                    module,
+                    source: Box::new(source),
+                }
+            })?;
         }
     }
     // Not required, but kube-proxy loads it to look for old IPVS rules. Loading it

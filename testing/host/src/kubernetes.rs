@@ -2,18 +2,29 @@
 
 use super::{HostError, has_micromamba};
 
+/// The environment variable that selects the version.
+pub const KUBERNETES_VARIABLE: &str = "KATAZUKE_KUBERNETES";
+/// Its value for the oldest version that Katazuke supports.
+pub const OLDEST_KUBERNETES: &str = "1.32";
+
 /// The conda-forge packages. `kubernetes-server` includes the kubelet and kube-proxy.
-pub(super) const PREBUILT_PACKAGES: [&str; 4] = [
+pub(super) const DEFAULT_PACKAGES: [&str; 4] = [
     "kubernetes-server=1.34.3",
     "kubernetes-client=1.34.3",
+    "etcd=3.4.16",
+    "coredns=1.8.4",
+];
+const OLDEST_PACKAGES: [&str; 4] = [
+    "kubernetes-server=1.32.3",
+    "kubernetes-client=1.32.3",
     "etcd=3.4.16",
     "coredns=1.8.4",
 ];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum KubernetesSource {
-    /// [`PREBUILT_PACKAGES`].
-    Prebuilt,
+    /// These packages of conda-forge.
+    Prebuilt(&'static [&'static str]),
     /// The versions in go.mod.
     Compiled,
 }
@@ -21,16 +32,17 @@ pub(super) enum KubernetesSource {
 impl KubernetesSource {
     /// Follows `KATAZUKE_KUBERNETES`; the default is prebuilt if micromamba is installed.
     pub(super) fn detect() -> Result<Self, HostError> {
-        let setting = std::env::var_os("KATAZUKE_KUBERNETES").unwrap_or_default();
+        let setting = std::env::var_os(KUBERNETES_VARIABLE).unwrap_or_default();
         Self::select(&setting.to_string_lossy(), has_micromamba())
     }
 
     fn select(setting: &str, has_micromamba: bool) -> Result<Self, HostError> {
         match setting {
-            "" | "prebuilt" if has_micromamba => Ok(Self::Prebuilt),
+            "" | "1.34" | "prebuilt" if has_micromamba => Ok(Self::Prebuilt(&DEFAULT_PACKAGES)),
+            OLDEST_KUBERNETES if has_micromamba => Ok(Self::Prebuilt(&OLDEST_PACKAGES)),
             "" | "source" => Ok(Self::Compiled),
-            "prebuilt" => Err(HostError::NoMicromamba {
-                needed_for: "KATAZUKE_KUBERNETES=prebuilt",
+            "1.34" | "prebuilt" | OLDEST_KUBERNETES => Err(HostError::NoMicromamba {
+                needed_for: "this value of KATAZUKE_KUBERNETES",
             }),
             other => Err(HostError::KubernetesSource {
                 value: other.to_owned(),
@@ -42,13 +54,15 @@ impl KubernetesSource {
 #[cfg(test)]
 mod tests {
     use super::KubernetesSource::{self, Compiled, Prebuilt};
+    use super::{DEFAULT_PACKAGES, OLDEST_PACKAGES};
 
     #[test]
     fn selects_by_setting_then_by_micromamba() {
         for (setting, micromamba, expected) in [
-            ("", true, Prebuilt),
+            ("", true, Prebuilt(&DEFAULT_PACKAGES)),
             ("", false, Compiled),
-            ("prebuilt", true, Prebuilt),
+            ("prebuilt", true, Prebuilt(&DEFAULT_PACKAGES)),
+            ("1.32", true, Prebuilt(&OLDEST_PACKAGES)),
             ("source", true, Compiled),
             ("source", false, Compiled),
         ] {
@@ -65,6 +79,6 @@ mod tests {
                 .to_string()
         };
         assert!(error("prebuilt").contains("micromamba is not in PATH"));
-        assert!(error("1.34").contains("KATAZUKE_KUBERNETES is `1.34`"));
+        assert!(error("1.20").contains("KATAZUKE_KUBERNETES is `1.20`"));
     }
 }
