@@ -10,6 +10,7 @@ use kube::ResourceExt;
 use manifests::{labels, names};
 
 use crate::model::earlier_volumes::EarlierVolumes;
+use crate::model::first_volumes::{is_from_first_attempt, was_never_bound};
 use crate::model::record::stored_ha_record;
 
 /// The annotation's value, if it is set.
@@ -81,7 +82,10 @@ pub(crate) fn is_adopted_pvc(cluster: &MySQLCluster, pvc: &PersistentVolumeClaim
         pvc_identity(cluster, pvc)
             .is_some_and(|(ordinal, generation)| is_member_volume(record, ordinal, generation))
     };
-    specified_uid(cluster) == Some(uid)
+    // A cluster that never started left this PVC empty, and it now holds a member's data.
+    let is_reused = is_from_first_attempt(pvc) && ha_record(cluster).is_some_and(is_recorded);
+    is_reused
+        || specified_uid(cluster) == Some(uid)
         || (annotated_uid(cluster) == Some(uid) && ha_record(cluster).is_none_or(is_recorded))
 }
 
@@ -98,7 +102,7 @@ pub(super) fn has_foreign_data(cluster: &MySQLCluster, pvc: &PersistentVolumeCla
     let was_used = pvc_identity(cluster, pvc)
         .is_some_and(|(_, generation)| generation > 0 || pvc.labels().contains_key(labels::ROLE));
     was_used
-        && !super::first_volumes::is_unfulfilled_request(pvc)
+        && !(is_from_first_attempt(pvc) && was_never_bound(pvc))
         && pvc.metadata.deletion_timestamp.is_none()
         && !super::pvc_usage::is_cluster_pvc(cluster, pvc)
 }

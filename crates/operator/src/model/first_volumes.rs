@@ -146,9 +146,9 @@ pub(crate) fn has_scheduling_changed(spec: &ValidatedCluster, pvc: &PersistentVo
             != VolumeRequest::from_spec(spec).scheduling
 }
 
-/// Whether the PVC was requested for a first start and never got a volume.
-pub(super) fn is_unfulfilled_request(pvc: &PersistentVolumeClaim) -> bool {
-    pvc.annotations().contains_key(FIRST_REQUEST) && is_replaceable(pvc) && was_never_bound(pvc)
+/// Whether the PVC was requested for a first start and no instance has served from it.
+pub(super) fn is_from_first_attempt(pvc: &PersistentVolumeClaim) -> bool {
+    pvc.annotations().contains_key(FIRST_REQUEST) && is_replaceable(pvc)
 }
 
 /// Whether a bound PVC can grow in place.
