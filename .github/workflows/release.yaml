@@ -16,8 +16,32 @@ defaults:
     shell: bash
 
 jobs:
-  # Compiling runs the build scripts of dependencies, so this job cannot write anywhere.
+  # Compiling runs the build scripts of dependencies, so the first two jobs cannot write anywhere.
+  macos-plugin:
+    runs-on: macos-15
+    timeout-minutes: 60
+    permissions:
+      contents: read
+    env:
+      RUSTUP_TOOLCHAIN: "1.95"
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target x86_64-apple-darwin
+      - run: >-
+          cargo build --release --locked --package kubectl-katazuke
+          --target aarch64-apple-darwin --target x86_64-apple-darwin
+      - run: target/aarch64-apple-darwin/release/kubectl-katazuke --help
+      # The artifact keeps the path from the wildcard on.
+      - uses: actions/upload-artifact@v7
+        with:
+          name: macos-plugin
+          path: target/*/release/kubectl-katazuke
+          if-no-files-found: error
+
   build:
+    needs: macos-plugin
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     permissions:
@@ -26,7 +50,7 @@ jobs:
       RUSTUP_TOOLCHAIN: "1.95"
       CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER: aarch64-linux-gnu-gcc
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target aarch64-unknown-linux-gnu
@@ -43,11 +67,16 @@ jobs:
             exit 1
           fi
       - run: sudo apt-get update && sudo apt-get install --yes gcc-aarch64-linux-gnu libc6-dev-arm64-cross
+      - uses: actions/download-artifact@v8
+        with:
+          name: macos-plugin
+          path: target/macos
       - run: >-
           cargo xtask dist --image "ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
           --download-url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME"
           --target x86_64-unknown-linux-gnu --target aarch64-unknown-linux-gnu
-      - uses: actions/upload-artifact@v4
+          --target x86_64-apple-darwin --target aarch64-apple-darwin --macos-target-dir target/macos
+      - uses: actions/upload-artifact@v7
         with:
           name: dist
           path: target/dist
@@ -64,7 +93,7 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: dist
       - run: sha256sum --check SHA256SUMS
