@@ -21,6 +21,14 @@ spec:
     spec:
       affinity:
         nodeAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - preference:
+              matchExpressions:
+              - key: kubernetes.io/arch
+                operator: In
+                values:
+                - amd64
+            weight: 100
           requiredDuringSchedulingIgnoredDuringExecution:
             nodeSelectorTerms:
             - matchExpressions:
@@ -28,6 +36,7 @@ spec:
                 operator: In
                 values:
                 - amd64
+                - arm64
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
           - podAffinityTerm:
@@ -51,8 +60,6 @@ spec:
               fieldPath: metadata.namespace
         - name: KATAZUKE_IMAGE
           value: localhost/katazuke/katazuke:dev
-        - name: KATAZUKE_IMAGE_ARCHITECTURES
-          value: amd64
         - name: KATAZUKE_PROTECT_CRD
           value: 'true'
         image: localhost/katazuke/katazuke:dev

@@ -61,7 +61,7 @@ spec:
             description: The desired state of a MySQLCluster.
             properties:
               adopt:
-                description: Reuses and takes ownership of the PVCs of a deleted cluster with the same name and namespace. The last recorded primary resumes. A missing or foreign PVC blocks adoption and is named in status.why. Can only be set at creation, and removed later.
+                description: Reuses and takes ownership of the PVCs of a deleted cluster with the same name and namespace. The last recorded primary resumes. A missing or foreign PVC blocks adoption and is named in status.why. Can be set or changed until the cluster is initialized, and removed later.
                 properties:
                   clusterUid:
                     description: UID of the deleted cluster, from the PVC label mysql.katazuke.dev/cluster-uid.
@@ -102,13 +102,6 @@ spec:
                         description: Resource limits.
                         maxProperties: 16
                         type: object
-                        x-kubernetes-validations:
-                        - message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
-                          rule: self.all(name, isQuantity(string(self[name])))
-                        - message: memory and storage must be at least 1Mi, such as 512Mi or 2Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                          rule: self.all(name, !(name in ['memory', 'ephemeral-storage', 'storage']) || !isQuantity(string(self[name])) || (quantity(string(self[name])).compareTo(quantity('1Mi')) >= 0 || quantity(string(self[name])).compareTo(quantity('0')) == 0))
-                        - message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
-                          rule: '!(''cpu'' in self) || !isQuantity(string(self[''cpu''])) || quantity(string(self[''cpu''])).isLessThan(quantity(''1000''))'
                       requests:
                         additionalProperties:
                           description: "Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.\n\nThe serialization format is:\n\n``` <quantity>        ::= <signedNumber><suffix>\n\n\t(Note that <suffix> may be empty, from the \"\" case in <decimalSI>.)\n\n<digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= \"+\" | \"-\" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei\n\n\t(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)\n\n<decimalSI>       ::= m | \"\" | k | M | G | T | P | E\n\n\t(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)\n\n<decimalExponent> ::= \"e\" <signedNumber> | \"E\" <signedNumber> ```\n\nNo matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.\n\nWhen a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.\n\nBefore serializing, Quantity will be put in \"canonical form\". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:\n\n- No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.\n\nThe sign will be omitted unless the number is negative.\n\nExamples:\n\n- 1.5 will be serialized as \"1500m\" - 1.5Gi will be serialized as \"1536Mi\"\n\nNote that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.\n\nNon-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)\n\nThis format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation."
@@ -117,17 +110,7 @@ spec:
                         description: 'Resource requests, such as memory: 2Gi.'
                         maxProperties: 16
                         type: object
-                        x-kubernetes-validations:
-                        - message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
-                          rule: self.all(name, isQuantity(string(self[name])))
-                        - message: memory and storage must be at least 1Mi, such as 512Mi or 2Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                          rule: self.all(name, !(name in ['memory', 'ephemeral-storage', 'storage']) || !isQuantity(string(self[name])) || (quantity(string(self[name])).compareTo(quantity('1Mi')) >= 0 || quantity(string(self[name])).compareTo(quantity('0')) == 0))
-                        - message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
-                          rule: '!(''cpu'' in self) || !isQuantity(string(self[''cpu''])) || quantity(string(self[''cpu''])).isLessThan(quantity(''1000''))'
                     type: object
-                    x-kubernetes-validations:
-                    - message: requests must not exceed limits
-                      rule: '!has(self.requests) || !has(self.limits) || self.requests.all(name, !(name in self.limits) || !isQuantity(string(self.requests[name])) || !isQuantity(string(self.limits[name])) || quantity(string(self.requests[name])).compareTo(quantity(string(self.limits[name]))) <= 0)'
                   keepFor:
                     default: 14d
                     description: How far back a restore must be possible, such as 2w. The last verified backup and the binary logs after it are always kept.
@@ -150,13 +133,6 @@ spec:
                         description: Resource limits.
                         maxProperties: 16
                         type: object
-                        x-kubernetes-validations:
-                        - message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
-                          rule: self.all(name, isQuantity(string(self[name])))
-                        - message: memory and storage must be at least 1Mi, such as 512Mi or 2Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                          rule: self.all(name, !(name in ['memory', 'ephemeral-storage', 'storage']) || !isQuantity(string(self[name])) || (quantity(string(self[name])).compareTo(quantity('1Mi')) >= 0 || quantity(string(self[name])).compareTo(quantity('0')) == 0))
-                        - message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
-                          rule: '!(''cpu'' in self) || !isQuantity(string(self[''cpu''])) || quantity(string(self[''cpu''])).isLessThan(quantity(''1000''))'
                       requests:
                         additionalProperties:
                           description: "Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.\n\nThe serialization format is:\n\n``` <quantity>        ::= <signedNumber><suffix>\n\n\t(Note that <suffix> may be empty, from the \"\" case in <decimalSI>.)\n\n<digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= \"+\" | \"-\" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei\n\n\t(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)\n\n<decimalSI>       ::= m | \"\" | k | M | G | T | P | E\n\n\t(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)\n\n<decimalExponent> ::= \"e\" <signedNumber> | \"E\" <signedNumber> ```\n\nNo matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.\n\nWhen a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.\n\nBefore serializing, Quantity will be put in \"canonical form\". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:\n\n- No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.\n\nThe sign will be omitted unless the number is negative.\n\nExamples:\n\n- 1.5 will be serialized as \"1500m\" - 1.5Gi will be serialized as \"1536Mi\"\n\nNote that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.\n\nNon-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)\n\nThis format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation."
@@ -165,17 +141,7 @@ spec:
                         description: 'Resource requests, such as memory: 2Gi.'
                         maxProperties: 16
                         type: object
-                        x-kubernetes-validations:
-                        - message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
-                          rule: self.all(name, isQuantity(string(self[name])))
-                        - message: memory and storage must be at least 1Mi, such as 512Mi or 2Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                          rule: self.all(name, !(name in ['memory', 'ephemeral-storage', 'storage']) || !isQuantity(string(self[name])) || (quantity(string(self[name])).compareTo(quantity('1Mi')) >= 0 || quantity(string(self[name])).compareTo(quantity('0')) == 0))
-                        - message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
-                          rule: '!(''cpu'' in self) || !isQuantity(string(self[''cpu''])) || quantity(string(self[''cpu''])).isLessThan(quantity(''1000''))'
                     type: object
-                    x-kubernetes-validations:
-                    - message: requests must not exceed limits
-                      rule: '!has(self.requests) || !has(self.limits) || self.requests.all(name, !(name in self.limits) || !isQuantity(string(self.requests[name])) || !isQuantity(string(self.limits[name])) || quantity(string(self.requests[name])).compareTo(quantity(string(self.limits[name]))) <= 0)'
                   restorePredecessor:
                     description: A new cluster restores the newest earlier cluster with its namespace and name from this store, and starts empty only if the store has none. No effect on a cluster that has had data, or with spec.restore, spec.adopt or spec.source.
                     type: boolean
@@ -185,13 +151,15 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: must be a cron schedule, such as 17 2 * * * or @daily; the fields are minute (0-59), hour (0-23), day (1-31), month (1-12 or JAN) and weekday (0-7 or SUN)
-                      rule: self.matches(r'(?i)^\s*(@hourly|@daily|@midnight|@weekly|@monthly|@yearly|@annually|((0*[0-5]?[0-9])\b|/[0-9]+\b|[+]?[*?]|[,-])+\s+((0*([01]?[0-9]|2[0-3]))\b|/[0-9]+\b|[+]?[*?]|[,-])+\s+((0*([1-9]|[12][0-9]|3[01])w?|lw?)\b|/[0-9]+\b|[+]?[*?]|[,-])+\s+((0*([1-9]|1[0-2])|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\b|/[0-9]+\b|[+]?[*?]|[,-])+\s+(([+]?(0*[0-7]|sun|mon|tue|wed|thu|fri|sat)l?|l|#[1-5l])\b|/[0-9]+\b|[+]?[*?]|[,-])+)\s*$') || self.matches(r'(?i)^\s*@every') || self.matches('(?i)TZ=') || self.matches(r'^\s*[0-9*?]\S*(\s+\S+){5}')
+                      rule: self.matches(r'^\S+( +\S+){4}$') || self.matches(r'(?i)^\s*(@hourly|@daily|@midnight|@weekly|@monthly|@yearly|@annually|((0*[0-5]?[0-9])\b|/[0-9]+\b|[+]?[*?]|[,-])+\s+((0*([01]?[0-9]|2[0-3]))\b|/[0-9]+\b|[+]?[*?]|[,-])+\s+((0*([1-9]|[12][0-9]|3[01])w?|lw?)\b|/[0-9]+\b|[+]?[*?]|[,-])+\s+((0*([1-9]|1[0-2])|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\b|/[0-9]+\b|[+]?[*?]|[,-])+\s+(([+]?(0*[0-7]|sun|mon|tue|wed|thu|fri|sat)l?|l|#[1-5l])\b|/[0-9]+\b|[+]?[*?]|[,-])+)\s*$') || self.matches(r'(?i)^\s*@every') || self.matches('(?i)TZ=') || self.matches(r'^\s*[0-9*?]\S*(\s+\S+){5}')
                     - message: cannot use @every; write a step, such as 0 */6 * * * for every six hours
-                      rule: '!self.matches(r''(?i)^\s*@every'')'
+                      rule: self.matches(r'^\S+( +\S+){4}$') || !self.matches(r'(?i)^\s*@every')
                     - message: cannot contain CRON_TZ or TZ; set the field timeZone instead
-                      rule: '!self.matches(''(?i)TZ='')'
+                      rule: self.matches(r'^\S+( +\S+){4}$') || !self.matches('(?i)TZ=')
                     - message: must have five fields, such as 17 2 * * *; remove the seconds or the year
-                      rule: '!self.matches(r''^\s*[0-9*?]\S*(\s+\S+){5}'')'
+                      rule: self.matches(r'^\S+( +\S+){4}$') || !self.matches(r'^\s*[0-9*?]\S*(\s+\S+){5}')
+                    - message: must be a cron schedule, such as 17 2 * * * or @daily; the fields are minute (0-59), hour (0-23), day (1-31), month (1-12 or JAN) and weekday (0-7 or SUN)
+                      rule: self == oldSelf || !self.matches(r'^\S+( +\S+){4}$') || self.matches(r'(?i)^\s*(@hourly|@daily|@midnight|@weekly|@monthly|@yearly|@annually|((0*[0-5]?[0-9])\b|/[0-9]+\b|[+]?[*?]|[,-])+\s+((0*([01]?[0-9]|2[0-3]))\b|/[0-9]+\b|[+]?[*?]|[,-])+\s+((0*([1-9]|[12][0-9]|3[01])w?|lw?)\b|/[0-9]+\b|[+]?[*?]|[,-])+\s+((0*([1-9]|1[0-2])|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\b|/[0-9]+\b|[+]?[*?]|[,-])+\s+(([+]?(0*[0-7]|sun|mon|tue|wed|thu|fri|sat)l?|l|#[1-5l])\b|/[0-9]+\b|[+]?[*?]|[,-])+)\s*$') || self.matches(r'(?i)^\s*@every') || self.matches('(?i)TZ=') || self.matches(r'^\s*[0-9*?]\S*(\s+\S+){5}')
                   scratch:
                     description: Temporary volume of a backup Job. It must hold one copy of the data.
                     properties:
@@ -200,8 +168,8 @@ spec:
                         maxLength: 32
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
-                        - message: must be a size of at least 1Mi, such as 20Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                          rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1Mi')) >= 0
+                        - message: must be a positive size, such as 20Gi; write Gi or Mi, not GB or gi
+                          rule: isQuantity(string(self)) && quantity(string(self)).isGreaterThan(quantity('0'))
                       storageClassName:
                         description: StorageClass. Defaults to storage.storageClassName. If its reclaim policy is Retain, every backup leaves a PersistentVolume behind.
                         maxLength: 253
@@ -510,7 +478,7 @@ spec:
                 description: Pod customization. Changes trigger a rolling restart.
                 properties:
                   affinity:
-                    description: Pod affinity. By default, instances prefer separate nodes and zones.
+                    description: Pod affinity. Instances also prefer separate nodes and zones, unless podAntiAffinity is an empty object.
                     properties:
                       nodeAffinity:
                         description: Describes node affinity scheduling rules for the pod.
@@ -541,13 +509,13 @@ spec:
                                             items:
                                               maxLength: 65536
                                               type: string
-                                            maxItems: 256
+                                            maxItems: 65536
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
-                                      maxItems: 256
+                                      maxItems: 65536
                                       type: array
                                     matchFields:
                                       description: A list of node selector requirements by node's fields.
@@ -567,13 +535,13 @@ spec:
                                             items:
                                               maxLength: 65536
                                               type: string
-                                            maxItems: 256
+                                            maxItems: 65536
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
-                                      maxItems: 256
+                                      maxItems: 65536
                                       type: array
                                   type: object
                                 weight:
@@ -586,7 +554,7 @@ spec:
                               - preference
                               - weight
                               type: object
-                            maxItems: 256
+                            maxItems: 65536
                             type: array
                           requiredDuringSchedulingIgnoredDuringExecution:
                             description: If the affinity requirements specified by this field are not met at scheduling time, the pod will not be scheduled onto the node. If the affinity requirements specified by this field cease to be met at some point during pod execution (e.g. due to an update), the system may or may not try to eventually evict the pod from its node.
@@ -614,13 +582,13 @@ spec:
                                             items:
                                               maxLength: 65536
                                               type: string
-                                            maxItems: 256
+                                            maxItems: 65536
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
-                                      maxItems: 256
+                                      maxItems: 65536
                                       type: array
                                     matchFields:
                                       description: A list of node selector requirements by node's fields.
@@ -640,16 +608,16 @@ spec:
                                             items:
                                               maxLength: 65536
                                               type: string
-                                            maxItems: 256
+                                            maxItems: 65536
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
-                                      maxItems: 256
+                                      maxItems: 65536
                                       type: array
                                   type: object
-                                maxItems: 256
+                                maxItems: 65536
                                 type: array
                             required:
                             - nodeSelectorTerms
@@ -687,20 +655,20 @@ spec:
                                                 items:
                                                   maxLength: 65536
                                                   type: string
-                                                maxItems: 256
+                                                maxItems: 65536
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
-                                          maxItems: 256
+                                          maxItems: 65536
                                           type: array
                                         matchLabels:
                                           additionalProperties:
                                             maxLength: 65536
                                             type: string
                                           description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
-                                          maxProperties: 256
+                                          maxProperties: 65536
                                           type: object
                                       type: object
                                     matchLabelKeys:
@@ -708,14 +676,14 @@ spec:
                                       items:
                                         maxLength: 65536
                                         type: string
-                                      maxItems: 256
+                                      maxItems: 65536
                                       type: array
                                     mismatchLabelKeys:
                                       description: MismatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both mismatchLabelKeys and labelSelector. Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
                                       items:
                                         maxLength: 65536
                                         type: string
-                                      maxItems: 256
+                                      maxItems: 65536
                                       type: array
                                     namespaceSelector:
                                       description: A label query over the set of namespaces that the term applies to. The term is applied to the union of the namespaces selected by this field and the ones listed in the namespaces field. null selector and null or empty namespaces list means "this pod's namespace". An empty selector ({}) matches all namespaces.
@@ -738,20 +706,20 @@ spec:
                                                 items:
                                                   maxLength: 65536
                                                   type: string
-                                                maxItems: 256
+                                                maxItems: 65536
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
-                                          maxItems: 256
+                                          maxItems: 65536
                                           type: array
                                         matchLabels:
                                           additionalProperties:
                                             maxLength: 65536
                                             type: string
                                           description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
-                                          maxProperties: 256
+                                          maxProperties: 65536
                                           type: object
                                       type: object
                                     namespaces:
@@ -759,7 +727,7 @@ spec:
                                       items:
                                         maxLength: 65536
                                         type: string
-                                      maxItems: 256
+                                      maxItems: 65536
                                       type: array
                                     topologyKey:
                                       description: This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching the labelSelector in the specified namespaces, where co-located is defined as running on a node whose value of the label with key topologyKey matches that of any node on which any of the selected pods is running. Empty topologyKey is not allowed.
@@ -778,7 +746,7 @@ spec:
                               - podAffinityTerm
                               - weight
                               type: object
-                            maxItems: 256
+                            maxItems: 65536
                             type: array
                           requiredDuringSchedulingIgnoredDuringExecution:
                             description: If the affinity requirements specified by this field are not met at scheduling time, the pod will not be scheduled onto the node. If the affinity requirements specified by this field cease to be met at some point during pod execution (e.g. due to a pod label update), the system may or may not try to eventually evict the pod from its node. When there are multiple elements, the lists of nodes corresponding to each podAffinityTerm are intersected, i.e. all terms must be satisfied.
@@ -806,20 +774,20 @@ spec:
                                             items:
                                               maxLength: 65536
                                               type: string
-                                            maxItems: 256
+                                            maxItems: 65536
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
-                                      maxItems: 256
+                                      maxItems: 65536
                                       type: array
                                     matchLabels:
                                       additionalProperties:
                                         maxLength: 65536
                                         type: string
                                       description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
-                                      maxProperties: 256
+                                      maxProperties: 65536
                                       type: object
                                   type: object
                                 matchLabelKeys:
@@ -827,14 +795,14 @@ spec:
                                   items:
                                     maxLength: 65536
                                     type: string
-                                  maxItems: 256
+                                  maxItems: 65536
                                   type: array
                                 mismatchLabelKeys:
                                   description: MismatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both mismatchLabelKeys and labelSelector. Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
                                   items:
                                     maxLength: 65536
                                     type: string
-                                  maxItems: 256
+                                  maxItems: 65536
                                   type: array
                                 namespaceSelector:
                                   description: A label query over the set of namespaces that the term applies to. The term is applied to the union of the namespaces selected by this field and the ones listed in the namespaces field. null selector and null or empty namespaces list means "this pod's namespace". An empty selector ({}) matches all namespaces.
@@ -857,20 +825,20 @@ spec:
                                             items:
                                               maxLength: 65536
                                               type: string
-                                            maxItems: 256
+                                            maxItems: 65536
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
-                                      maxItems: 256
+                                      maxItems: 65536
                                       type: array
                                     matchLabels:
                                       additionalProperties:
                                         maxLength: 65536
                                         type: string
                                       description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
-                                      maxProperties: 256
+                                      maxProperties: 65536
                                       type: object
                                   type: object
                                 namespaces:
@@ -878,7 +846,7 @@ spec:
                                   items:
                                     maxLength: 65536
                                     type: string
-                                  maxItems: 256
+                                  maxItems: 65536
                                   type: array
                                 topologyKey:
                                   description: This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching the labelSelector in the specified namespaces, where co-located is defined as running on a node whose value of the label with key topologyKey matches that of any node on which any of the selected pods is running. Empty topologyKey is not allowed.
@@ -887,7 +855,7 @@ spec:
                               required:
                               - topologyKey
                               type: object
-                            maxItems: 256
+                            maxItems: 65536
                             type: array
                         type: object
                       podAntiAffinity:
@@ -922,20 +890,20 @@ spec:
                                                 items:
                                                   maxLength: 65536
                                                   type: string
-                                                maxItems: 256
+                                                maxItems: 65536
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
-                                          maxItems: 256
+                                          maxItems: 65536
                                           type: array
                                         matchLabels:
                                           additionalProperties:
                                             maxLength: 65536
                                             type: string
                                           description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
-                                          maxProperties: 256
+                                          maxProperties: 65536
                                           type: object
                                       type: object
                                     matchLabelKeys:
@@ -943,14 +911,14 @@ spec:
                                       items:
                                         maxLength: 65536
                                         type: string
-                                      maxItems: 256
+                                      maxItems: 65536
                                       type: array
                                     mismatchLabelKeys:
                                       description: MismatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both mismatchLabelKeys and labelSelector. Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
                                       items:
                                         maxLength: 65536
                                         type: string
-                                      maxItems: 256
+                                      maxItems: 65536
                                       type: array
                                     namespaceSelector:
                                       description: A label query over the set of namespaces that the term applies to. The term is applied to the union of the namespaces selected by this field and the ones listed in the namespaces field. null selector and null or empty namespaces list means "this pod's namespace". An empty selector ({}) matches all namespaces.
@@ -973,20 +941,20 @@ spec:
                                                 items:
                                                   maxLength: 65536
                                                   type: string
-                                                maxItems: 256
+                                                maxItems: 65536
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
-                                          maxItems: 256
+                                          maxItems: 65536
                                           type: array
                                         matchLabels:
                                           additionalProperties:
                                             maxLength: 65536
                                             type: string
                                           description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
-                                          maxProperties: 256
+                                          maxProperties: 65536
                                           type: object
                                       type: object
                                     namespaces:
@@ -994,7 +962,7 @@ spec:
                                       items:
                                         maxLength: 65536
                                         type: string
-                                      maxItems: 256
+                                      maxItems: 65536
                                       type: array
                                     topologyKey:
                                       description: This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching the labelSelector in the specified namespaces, where co-located is defined as running on a node whose value of the label with key topologyKey matches that of any node on which any of the selected pods is running. Empty topologyKey is not allowed.
@@ -1013,7 +981,7 @@ spec:
                               - podAffinityTerm
                               - weight
                               type: object
-                            maxItems: 256
+                            maxItems: 65536
                             type: array
                           requiredDuringSchedulingIgnoredDuringExecution:
                             description: If the anti-affinity requirements specified by this field are not met at scheduling time, the pod will not be scheduled onto the node. If the anti-affinity requirements specified by this field cease to be met at some point during pod execution (e.g. due to a pod label update), the system may or may not try to eventually evict the pod from its node. When there are multiple elements, the lists of nodes corresponding to each podAffinityTerm are intersected, i.e. all terms must be satisfied.
@@ -1041,20 +1009,20 @@ spec:
                                             items:
                                               maxLength: 65536
                                               type: string
-                                            maxItems: 256
+                                            maxItems: 65536
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
-                                      maxItems: 256
+                                      maxItems: 65536
                                       type: array
                                     matchLabels:
                                       additionalProperties:
                                         maxLength: 65536
                                         type: string
                                       description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
-                                      maxProperties: 256
+                                      maxProperties: 65536
                                       type: object
                                   type: object
                                 matchLabelKeys:
@@ -1062,14 +1030,14 @@ spec:
                                   items:
                                     maxLength: 65536
                                     type: string
-                                  maxItems: 256
+                                  maxItems: 65536
                                   type: array
                                 mismatchLabelKeys:
                                   description: MismatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both mismatchLabelKeys and labelSelector. Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
                                   items:
                                     maxLength: 65536
                                     type: string
-                                  maxItems: 256
+                                  maxItems: 65536
                                   type: array
                                 namespaceSelector:
                                   description: A label query over the set of namespaces that the term applies to. The term is applied to the union of the namespaces selected by this field and the ones listed in the namespaces field. null selector and null or empty namespaces list means "this pod's namespace". An empty selector ({}) matches all namespaces.
@@ -1092,20 +1060,20 @@ spec:
                                             items:
                                               maxLength: 65536
                                               type: string
-                                            maxItems: 256
+                                            maxItems: 65536
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
-                                      maxItems: 256
+                                      maxItems: 65536
                                       type: array
                                     matchLabels:
                                       additionalProperties:
                                         maxLength: 65536
                                         type: string
                                       description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
-                                      maxProperties: 256
+                                      maxProperties: 65536
                                       type: object
                                   type: object
                                 namespaces:
@@ -1113,7 +1081,7 @@ spec:
                                   items:
                                     maxLength: 65536
                                     type: string
-                                  maxItems: 256
+                                  maxItems: 65536
                                   type: array
                                 topologyKey:
                                   description: This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching the labelSelector in the specified namespaces, where co-located is defined as running on a node whose value of the label with key topologyKey matches that of any node on which any of the selected pods is running. Empty topologyKey is not allowed.
@@ -1122,7 +1090,7 @@ spec:
                               required:
                               - topologyKey
                               type: object
-                            maxItems: 256
+                            maxItems: 65536
                             type: array
                         type: object
                     type: object
@@ -1365,7 +1333,7 @@ spec:
                       required:
                       - name
                       type: object
-                    maxItems: 256
+                    maxItems: 65536
                     type: array
                   initContainers:
                     description: 'Init containers, which run after the one that installs the agent. Set restartPolicy: Always for a sidecar that must outlive mysqld, such as a network proxy.'
@@ -1896,30 +1864,16 @@ spec:
                               type: array
                             limits:
                               additionalProperties:
-                                maxLength: 32
+                                maxLength: 65536
                                 x-kubernetes-int-or-string: true
                               maxProperties: 256
                               type: object
-                              x-kubernetes-validations:
-                              - message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
-                                rule: self.all(name, isQuantity(string(self[name])))
-                              - message: memory and storage must be at least 1Mi, such as 512Mi or 2Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                                rule: self.all(name, !(name in ['memory', 'ephemeral-storage', 'storage']) || !isQuantity(string(self[name])) || (quantity(string(self[name])).compareTo(quantity('1Mi')) >= 0 || quantity(string(self[name])).compareTo(quantity('0')) == 0))
-                              - message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
-                                rule: '!(''cpu'' in self) || !isQuantity(string(self[''cpu''])) || quantity(string(self[''cpu''])).isLessThan(quantity(''1000''))'
                             requests:
                               additionalProperties:
-                                maxLength: 32
+                                maxLength: 65536
                                 x-kubernetes-int-or-string: true
                               maxProperties: 256
                               type: object
-                              x-kubernetes-validations:
-                              - message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
-                                rule: self.all(name, isQuantity(string(self[name])))
-                              - message: memory and storage must be at least 1Mi, such as 512Mi or 2Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                                rule: self.all(name, !(name in ['memory', 'ephemeral-storage', 'storage']) || !isQuantity(string(self[name])) || (quantity(string(self[name])).compareTo(quantity('1Mi')) >= 0 || quantity(string(self[name])).compareTo(quantity('0')) == 0))
-                              - message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
-                                rule: '!(''cpu'' in self) || !isQuantity(string(self[''cpu''])) || quantity(string(self[''cpu''])).isLessThan(quantity(''1000''))'
                           type: object
                         restartPolicy:
                           maxLength: 65536
@@ -2864,30 +2818,16 @@ spec:
                               type: array
                             limits:
                               additionalProperties:
-                                maxLength: 32
+                                maxLength: 65536
                                 x-kubernetes-int-or-string: true
                               maxProperties: 256
                               type: object
-                              x-kubernetes-validations:
-                              - message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
-                                rule: self.all(name, isQuantity(string(self[name])))
-                              - message: memory and storage must be at least 1Mi, such as 512Mi or 2Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                                rule: self.all(name, !(name in ['memory', 'ephemeral-storage', 'storage']) || !isQuantity(string(self[name])) || (quantity(string(self[name])).compareTo(quantity('1Mi')) >= 0 || quantity(string(self[name])).compareTo(quantity('0')) == 0))
-                              - message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
-                                rule: '!(''cpu'' in self) || !isQuantity(string(self[''cpu''])) || quantity(string(self[''cpu''])).isLessThan(quantity(''1000''))'
                             requests:
                               additionalProperties:
-                                maxLength: 32
+                                maxLength: 65536
                                 x-kubernetes-int-or-string: true
                               maxProperties: 256
                               type: object
-                              x-kubernetes-validations:
-                              - message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
-                                rule: self.all(name, isQuantity(string(self[name])))
-                              - message: memory and storage must be at least 1Mi, such as 512Mi or 2Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                                rule: self.all(name, !(name in ['memory', 'ephemeral-storage', 'storage']) || !isQuantity(string(self[name])) || (quantity(string(self[name])).compareTo(quantity('1Mi')) >= 0 || quantity(string(self[name])).compareTo(quantity('0')) == 0))
-                              - message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
-                                rule: '!(''cpu'' in self) || !isQuantity(string(self[''cpu''])) || quantity(string(self[''cpu''])).isLessThan(quantity(''1000''))'
                           type: object
                         restartPolicy:
                           maxLength: 65536
@@ -3198,7 +3138,7 @@ spec:
                           maxLength: 65536
                           type: string
                       type: object
-                    maxItems: 256
+                    maxItems: 65536
                     type: array
                   topologySpreadConstraints:
                     description: Pod topology spread constraints.
@@ -3226,20 +3166,20 @@ spec:
                                     items:
                                       maxLength: 65536
                                       type: string
-                                    maxItems: 256
+                                    maxItems: 65536
                                     type: array
                                 required:
                                 - key
                                 - operator
                                 type: object
-                              maxItems: 256
+                              maxItems: 65536
                               type: array
                             matchLabels:
                               additionalProperties:
                                 maxLength: 65536
                                 type: string
                               description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
-                              maxProperties: 256
+                              maxProperties: 65536
                               type: object
                           type: object
                         matchLabelKeys:
@@ -3250,7 +3190,7 @@ spec:
                           items:
                             maxLength: 65536
                             type: string
-                          maxItems: 256
+                          maxItems: 65536
                           type: array
                         maxSkew:
                           description: 'MaxSkew describes the degree to which pods may be unevenly distributed. When `whenUnsatisfiable=DoNotSchedule`, it is the maximum permitted difference between the number of matching pods in the target topology and the global minimum. The global minimum is the minimum number of matching pods in an eligible domain or zero if the number of eligible domains is less than MinDomains. For example, in a 3-zone cluster, MaxSkew is set to 1, and pods with the same labelSelector spread as 2/2/1: In this case, the global minimum is 1. | zone1 | zone2 | zone3 | |  P P  |  P P  |   P   | - if MaxSkew is 1, incoming pod can only be scheduled to zone3 to become 2/2/2; scheduling it onto zone1(zone2) would make the ActualSkew(3-1) on zone1(zone2) violate MaxSkew(1). - if MaxSkew is 2, incoming pod can be scheduled onto any zone. When `whenUnsatisfiable=ScheduleAnyway`, it is used to give higher precedence to topologies that satisfy it. It''s a required field. Default value is 1 and 0 is not allowed.'
@@ -3298,7 +3238,7 @@ spec:
                       - topologyKey
                       - whenUnsatisfiable
                       type: object
-                    maxItems: 256
+                    maxItems: 65536
                     type: array
                   volumeMounts:
                     description: Additional volume mounts of the mysqld container.
@@ -3557,11 +3497,8 @@ spec:
                               maxLength: 65536
                               type: string
                             sizeLimit:
-                              maxLength: 32
+                              maxLength: 65536
                               x-kubernetes-int-or-string: true
-                              x-kubernetes-validations:
-                              - message: must be a size of at least 1Mi, such as 20Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                                rule: isQuantity(string(self)) && (quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || quantity(string(self)).compareTo(quantity('0')) == 0)
                           type: object
                         ephemeral:
                           properties:
@@ -3633,17 +3570,10 @@ spec:
                                           type: object
                                         requests:
                                           additionalProperties:
-                                            maxLength: 32
+                                            maxLength: 65536
                                             x-kubernetes-int-or-string: true
                                           maxProperties: 256
                                           type: object
-                                          x-kubernetes-validations:
-                                          - message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
-                                            rule: self.all(name, isQuantity(string(self[name])))
-                                          - message: memory and storage must be at least 1Mi, such as 512Mi or 2Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                                            rule: self.all(name, !(name in ['memory', 'ephemeral-storage', 'storage']) || !isQuantity(string(self[name])) || (quantity(string(self[name])).compareTo(quantity('1Mi')) >= 0 || quantity(string(self[name])).compareTo(quantity('0')) == 0))
-                                          - message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
-                                            rule: '!(''cpu'' in self) || !isQuantity(string(self[''cpu''])) || quantity(string(self[''cpu''])).isLessThan(quantity(''1000''))'
                                       type: object
                                     selector:
                                       properties:
@@ -4338,6 +4268,13 @@ spec:
                     - Cluster
                     - Local
                     type: string
+                  ipFamilyPolicy:
+                    description: How many IP families a Service has.
+                    enum:
+                    - SingleStack
+                    - PreferDualStack
+                    - RequireDualStack
+                    type: string
                   labels:
                     additionalProperties:
                       maxLength: 63
@@ -4536,13 +4473,6 @@ spec:
                         description: Resource limits.
                         maxProperties: 16
                         type: object
-                        x-kubernetes-validations:
-                        - message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
-                          rule: self.all(name, isQuantity(string(self[name])))
-                        - message: memory and storage must be at least 1Mi, such as 512Mi or 2Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                          rule: self.all(name, !(name in ['memory', 'ephemeral-storage', 'storage']) || !isQuantity(string(self[name])) || (quantity(string(self[name])).compareTo(quantity('1Mi')) >= 0 || quantity(string(self[name])).compareTo(quantity('0')) == 0))
-                        - message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
-                          rule: '!(''cpu'' in self) || !isQuantity(string(self[''cpu''])) || quantity(string(self[''cpu''])).isLessThan(quantity(''1000''))'
                       requests:
                         additionalProperties:
                           description: "Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.\n\nThe serialization format is:\n\n``` <quantity>        ::= <signedNumber><suffix>\n\n\t(Note that <suffix> may be empty, from the \"\" case in <decimalSI>.)\n\n<digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= \"+\" | \"-\" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei\n\n\t(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)\n\n<decimalSI>       ::= m | \"\" | k | M | G | T | P | E\n\n\t(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)\n\n<decimalExponent> ::= \"e\" <signedNumber> | \"E\" <signedNumber> ```\n\nNo matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.\n\nWhen a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.\n\nBefore serializing, Quantity will be put in \"canonical form\". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:\n\n- No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.\n\nThe sign will be omitted unless the number is negative.\n\nExamples:\n\n- 1.5 will be serialized as \"1500m\" - 1.5Gi will be serialized as \"1536Mi\"\n\nNote that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.\n\nNon-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)\n\nThis format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation."
@@ -4551,17 +4481,7 @@ spec:
                         description: 'Resource requests, such as memory: 2Gi.'
                         maxProperties: 16
                         type: object
-                        x-kubernetes-validations:
-                        - message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
-                          rule: self.all(name, isQuantity(string(self[name])))
-                        - message: memory and storage must be at least 1Mi, such as 512Mi or 2Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                          rule: self.all(name, !(name in ['memory', 'ephemeral-storage', 'storage']) || !isQuantity(string(self[name])) || (quantity(string(self[name])).compareTo(quantity('1Mi')) >= 0 || quantity(string(self[name])).compareTo(quantity('0')) == 0))
-                        - message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
-                          rule: '!(''cpu'' in self) || !isQuantity(string(self[''cpu''])) || quantity(string(self[''cpu''])).isLessThan(quantity(''1000''))'
                     type: object
-                    x-kubernetes-validations:
-                    - message: requests must not exceed limits
-                      rule: '!has(self.requests) || !has(self.limits) || self.requests.all(name, !(name in self.limits) || !isQuantity(string(self.requests[name])) || !isQuantity(string(self.limits[name])) || quantity(string(self.requests[name])).compareTo(quantity(string(self.limits[name]))) <= 0)'
                   service:
                     default:
                       type: ClusterIP
@@ -4588,6 +4508,13 @@ spec:
                         enum:
                         - Cluster
                         - Local
+                        type: string
+                      ipFamilyPolicy:
+                        description: How many IP families a Service has.
+                        enum:
+                        - SingleStack
+                        - PreferDualStack
+                        - RequireDualStack
                         type: string
                       labels:
                         additionalProperties:
@@ -4704,6 +4631,13 @@ spec:
                     - Cluster
                     - Local
                     type: string
+                  ipFamilyPolicy:
+                    description: How many IP families a Service has.
+                    enum:
+                    - SingleStack
+                    - PreferDualStack
+                    - RequireDualStack
+                    type: string
                   labels:
                     additionalProperties:
                       maxLength: 63
@@ -4775,13 +4709,6 @@ spec:
                     description: Resource limits.
                     maxProperties: 16
                     type: object
-                    x-kubernetes-validations:
-                    - message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
-                      rule: self.all(name, isQuantity(string(self[name])))
-                    - message: memory and storage must be at least 1Mi, such as 512Mi or 2Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                      rule: self.all(name, !(name in ['memory', 'ephemeral-storage', 'storage']) || !isQuantity(string(self[name])) || (quantity(string(self[name])).compareTo(quantity('1Mi')) >= 0 || quantity(string(self[name])).compareTo(quantity('0')) == 0))
-                    - message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
-                      rule: '!(''cpu'' in self) || !isQuantity(string(self[''cpu''])) || quantity(string(self[''cpu''])).isLessThan(quantity(''1000''))'
                   requests:
                     additionalProperties:
                       description: "Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.\n\nThe serialization format is:\n\n``` <quantity>        ::= <signedNumber><suffix>\n\n\t(Note that <suffix> may be empty, from the \"\" case in <decimalSI>.)\n\n<digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= \"+\" | \"-\" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei\n\n\t(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)\n\n<decimalSI>       ::= m | \"\" | k | M | G | T | P | E\n\n\t(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)\n\n<decimalExponent> ::= \"e\" <signedNumber> | \"E\" <signedNumber> ```\n\nNo matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.\n\nWhen a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.\n\nBefore serializing, Quantity will be put in \"canonical form\". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:\n\n- No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.\n\nThe sign will be omitted unless the number is negative.\n\nExamples:\n\n- 1.5 will be serialized as \"1500m\" - 1.5Gi will be serialized as \"1536Mi\"\n\nNote that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.\n\nNon-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)\n\nThis format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation."
@@ -4790,17 +4717,7 @@ spec:
                     description: 'Resource requests, such as memory: 2Gi.'
                     maxProperties: 16
                     type: object
-                    x-kubernetes-validations:
-                    - message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
-                      rule: self.all(name, isQuantity(string(self[name])))
-                    - message: memory and storage must be at least 1Mi, such as 512Mi or 2Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                      rule: self.all(name, !(name in ['memory', 'ephemeral-storage', 'storage']) || !isQuantity(string(self[name])) || (quantity(string(self[name])).compareTo(quantity('1Mi')) >= 0 || quantity(string(self[name])).compareTo(quantity('0')) == 0))
-                    - message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
-                      rule: '!(''cpu'' in self) || !isQuantity(string(self[''cpu''])) || quantity(string(self[''cpu''])).isLessThan(quantity(''1000''))'
                 type: object
-                x-kubernetes-validations:
-                - message: requests must not exceed limits
-                  rule: '!has(self.requests) || !has(self.limits) || self.requests.all(name, !(name in self.limits) || !isQuantity(string(self.requests[name])) || !isQuantity(string(self.limits[name])) || quantity(string(self.requests[name])).compareTo(quantity(string(self.limits[name]))) <= 0)'
               restore:
                 description: Initializes the cluster from another cluster's backups. Without backup, time or beforeGtid, everything archived is restored. Can only be set at creation. Until the data is restored, a change starts the restore again. Remove it after the restore has succeeded.
                 properties:
@@ -4923,7 +4840,7 @@ spec:
                 - message: time and beforeGtid exclude each other; remove one
                   rule: '!has(self.time) || !has(self.beforeGtid)'
               source:
-                description: Makes the cluster a read-only standby of an external MySQL server, for a migration or disaster recovery. Can only be added at creation, and removed after the promotion. Changes need no restart.
+                description: Makes the cluster a read-only standby of an external MySQL server, for a migration or disaster recovery. Can be added or removed until the cluster has data, and removed after the promotion. Changes need no restart.
                 properties:
                   accept:
                     description: 'Risks that do not postpone a WhenCaughtUp promotion. IncompleteComparison: objects that were not compared with the source may differ. PossibleWrites: what privileged accounts write to the read-only source after the promotion is permanently lost. The conditions SourceMatches and SourceWritesStopped name the objects and accounts.'
@@ -5067,18 +4984,16 @@ spec:
                     maxLength: 32
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
-                    - message: must be a size of at least 1Mi, such as 20Gi; write Gi or Mi, not GB, gi or m; a number without a unit means bytes
-                      rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1Mi')) >= 0
+                    - message: must be a positive size, such as 20Gi; write Gi or Mi, not GB or gi
+                      rule: isQuantity(string(self)) && quantity(string(self)).isGreaterThan(quantity('0'))
                   storageClassName:
-                    description: StorageClass, which must honor fsync. Changing it requires replaceVolumes. If unset, each new PVC uses the current default class.
+                    description: StorageClass, which must honor fsync. Once the cluster has started, changing it requires replaceVolumes. If unset, each new PVC uses the current default class.
                     maxLength: 253
                     type: string
                 required:
                 - size
                 type: object
                 x-kubernetes-validations:
-                - message: 'storageClassName cannot be changed without replaceVolumes: true, which re-clones each instance onto a new PVC'
-                  rule: (has(self.replaceVolumes) && self.replaceVolumes) || has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
                 - message: autoExpand.maxSize must be a size with a unit, such as 500Gi, and at least size
                   rule: '!has(self.autoExpand) || !isQuantity(string(self.size)) || (isQuantity(string(self.autoExpand.maxSize)) && quantity(string(self.autoExpand.maxSize)).compareTo(quantity(string(self.size))) >= 0)'
               tls:
@@ -5122,14 +5037,10 @@ spec:
             x-kubernetes-validations:
             - message: 'durability.acknowledge: Fsynced requires a replica; keep replicas at 2 or more, or set acknowledge: Received in the same update'
               rule: self.replicas > 1 || oldSelf.replicas == 1 || self.durability.acknowledge != 'Fsynced'
-            - message: adopt can only be set at creation; leave it unchanged or remove it
-              rule: '!has(self.adopt) || (has(oldSelf.adopt) && self.adopt == oldSelf.adopt)'
             - message: restore and adopt exclude each other; remove one
               rule: '!has(self.restore) || !has(self.adopt)'
             - message: source replicates every database; remove restore.databases
               rule: '!has(self.source) || !has(self.restore) || !has(self.restore.databases)'
-            - message: source can only be added at creation; create a new MySQLCluster
-              rule: '!has(self.source) || has(oldSelf.source)'
           status:
             default:
               conditions:
@@ -6132,12 +6043,18 @@ spec:
         x-kubernetes-validations:
         - message: 'metadata.name: must have at most 40 lowercase letters, digits and hyphens, start with a letter and not end with a hyphen'
           rule: size(self.metadata.name) <= 40 && self.metadata.name.matches(r'^[a-z]([a-z0-9-]*[a-z0-9])?$')
+        - message: 'spec.storage: storageClassName cannot be changed without replaceVolumes: true, which re-clones each instance onto a new PVC'
+          rule: '!has(oldSelf.status) || !has(oldSelf.status.ha) || !has(oldSelf.status.ha.primary) || (has(self.spec.storage.replaceVolumes) && self.spec.storage.replaceVolumes) || has(self.spec.storage.storageClassName) == has(oldSelf.spec.storage.storageClassName) && (!has(self.spec.storage.storageClassName) || self.spec.storage.storageClassName == oldSelf.spec.storage.storageClassName)'
+        - message: 'spec.adopt: can only be set before the cluster is initialized; leave it unchanged or remove it'
+          rule: '!has(self.spec.adopt) || !has(oldSelf.status) || !has(oldSelf.status.ha) || oldSelf.status.ha.version == 0 || (has(oldSelf.spec.adopt) && self.spec.adopt.clusterUid == oldSelf.spec.adopt.clusterUid)'
         - message: spec.restore can only be set at creation, and changed until the data is restored; to restore something else, create a new MySQLCluster
           rule: '!has(self.spec.restore) || (has(oldSelf.spec.restore) && (self.spec.restore == oldSelf.spec.restore || !has(oldSelf.status) || !has(oldSelf.status.restore) || (has(oldSelf.status.restore.targetHash) && !(oldSelf.status.restore.phase in [''Initializing'', ''Succeeded'']))))'
         - message: 'spec.restore: cannot be removed before the restore has succeeded, because the cluster would start empty; to cancel the restore, delete the MySQLCluster'
           rule: has(self.spec.restore) || !has(oldSelf.spec.restore) || (has(oldSelf.status) && has(oldSelf.status.restore) && oldSelf.status.restore.phase == 'Succeeded')
+        - message: 'spec.source: can only be added before the cluster has data; create a new MySQLCluster'
+          rule: '!has(self.spec.source) || has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.ha) && has(oldSelf.status.ha.standby) && oldSelf.status.ha.standby) || (has(oldSelf.status) && has(oldSelf.status.situation) && oldSelf.status.situation == ''Bootstrapping'' && !(has(oldSelf.status.ha) && has(oldSelf.status.ha.primary)) && !has(oldSelf.status.restore) && !has(oldSelf.spec.restore) && !has(oldSelf.spec.adopt))'
         - message: 'spec.source: cannot be removed from a standby; first run kubectl katazuke promote, or set spec.source.promote'
-          rule: has(self.spec.source) || !has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.source) && oldSelf.status.source.phase == 'Promoted')
+          rule: has(self.spec.source) || !has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.source) && oldSelf.status.source.phase == 'Promoted') || (has(oldSelf.status) && has(oldSelf.status.situation) && oldSelf.status.situation == 'Bootstrapping' && !(has(oldSelf.status.ha) && has(oldSelf.status.ha.primary)) && !has(oldSelf.status.restore) && !has(oldSelf.spec.restore) && !has(oldSelf.spec.adopt))
     served: true
     storage: true
     subresources:

@@ -218,3 +218,106 @@ spec:
   validationActions:
   - Deny
 {{- end }}
+{{- if .Values.clusterResources }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/name: katazuke
+  name: katazuke-mysql-resources
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: oldObject == null || dyn(oldObject.spec) != dyn(object.spec)
+    name: settings-changed
+  matchConstraints:
+    resourceRules:
+    - apiGroups:
+      - mysql.katazuke.dev
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      - UPDATE
+      resources:
+      - mysqlclusters
+  validations:
+  - expression: variables.resources.all(field, !has(field.value.requests) || field.value.requests.all(name, isQuantity(string(field.value.requests[name]).trim())))
+    message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
+    messageExpression: 'string(variables.resources.filter(field, !(!has(field.value.requests) || field.value.requests.all(name, isQuantity(string(field.value.requests[name]).trim()))))[0].path) + ''.requests: must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'''
+  - expression: variables.resources.all(field, !has(field.value.limits) || field.value.limits.all(name, isQuantity(string(field.value.limits[name]).trim())))
+    message: 'must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'
+    messageExpression: 'string(variables.resources.filter(field, !(!has(field.value.limits) || field.value.limits.all(name, isQuantity(string(field.value.limits[name]).trim()))))[0].path) + ''.limits: must be quantities, such as cpu: 500m or memory: 2Gi; write Gi or Mi, not GB or gi'''
+  - expression: variables.sizeLimits.all(field, isQuantity(string(field.value).trim()) && !quantity(string(field.value).trim()).isLessThan(quantity('0')))
+    message: must be a size, such as 20Gi; write Gi or Mi, not GB or gi
+    messageExpression: 'string(variables.sizeLimits.filter(field, !(isQuantity(string(field.value).trim()) && !quantity(string(field.value).trim()).isLessThan(quantity(''0''))))[0].path) + '': must be a size, such as 20Gi; write Gi or Mi, not GB or gi'''
+  - expression: variables.servingContainers.all(field, !has(field.value.requests) || field.value.requests.all(name, !quantity(string(field.value.requests[name]).trim()).isLessThan(quantity('0'))))
+    message: must not be negative
+    messageExpression: 'string(variables.servingContainers.filter(field, !(!has(field.value.requests) || field.value.requests.all(name, !quantity(string(field.value.requests[name]).trim()).isLessThan(quantity(''0'')))))[0].path) + ''.requests: must not be negative'''
+  - expression: variables.servingContainers.all(field, !has(field.value.limits) || field.value.limits.all(name, !quantity(string(field.value.limits[name]).trim()).isLessThan(quantity('0'))))
+    message: must not be negative
+    messageExpression: 'string(variables.servingContainers.filter(field, !(!has(field.value.limits) || field.value.limits.all(name, !quantity(string(field.value.limits[name]).trim()).isLessThan(quantity(''0'')))))[0].path) + ''.limits: must not be negative'''
+  - expression: variables.servingContainers.all(field, !has(field.value.limits) || field.value.limits.all(name, name != 'memory' || quantity(string(field.value.limits[name]).trim()).compareTo(quantity('0')) == 0 || !quantity(string(field.value.limits[name]).trim()).isLessThan(quantity('1Mi'))))
+    message: memory must be at least 1Mi, such as 512Mi or 2Gi; m means thousandths of a byte, and a number without a unit means bytes
+    messageExpression: 'string(variables.servingContainers.filter(field, !(!has(field.value.limits) || field.value.limits.all(name, name != ''memory'' || quantity(string(field.value.limits[name]).trim()).compareTo(quantity(''0'')) == 0 || !quantity(string(field.value.limits[name]).trim()).isLessThan(quantity(''1Mi'')))))[0].path) + ''.limits: memory must be at least 1Mi, such as 512Mi or 2Gi; m means thousandths of a byte, and a number without a unit means bytes'''
+  - expression: variables.servingContainers.all(field, !has(field.value.requests) || field.value.requests.all(name, name != 'cpu' || quantity(string(field.value.requests[name]).trim()).isLessThan(quantity('1000'))))
+    message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
+    messageExpression: 'string(variables.servingContainers.filter(field, !(!has(field.value.requests) || field.value.requests.all(name, name != ''cpu'' || quantity(string(field.value.requests[name]).trim()).isLessThan(quantity(''1000'')))))[0].path) + ''.requests: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m'''
+  - expression: variables.servingContainers.all(field, !has(field.value.limits) || field.value.limits.all(name, (has(field.value.requests) && name in field.value.requests) || name != 'cpu' || quantity(string(field.value.limits[name]).trim()).isLessThan(quantity('1000'))))
+    message: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m
+    messageExpression: 'string(variables.servingContainers.filter(field, !(!has(field.value.limits) || field.value.limits.all(name, (has(field.value.requests) && name in field.value.requests) || name != ''cpu'' || quantity(string(field.value.limits[name]).trim()).isLessThan(quantity(''1000'')))))[0].path) + ''.limits: cpu must be less than 1000 CPUs; write millicores with a lowercase m, such as 500m'''
+  - expression: variables.containers.all(field, !has(field.value.limits) || field.value.limits.all(name, !(has(field.value.requests) && name in field.value.requests) || !quantity(string(field.value.limits[name]).trim()).isLessThan(quantity(string(field.value.requests[name]).trim()))))
+    message: requests must not exceed limits
+    messageExpression: 'string(variables.containers.filter(field, !(!has(field.value.limits) || field.value.limits.all(name, !(has(field.value.requests) && name in field.value.requests) || !quantity(string(field.value.limits[name]).trim()).isLessThan(quantity(string(field.value.requests[name]).trim())))))[0].path) + '': requests must not exceed limits'''
+  variables:
+  - expression: dyn(object.spec)
+    name: spec
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject.spec)'
+    name: oldSpec
+  - expression: |-
+      ((has(variables.spec.resources) ? [{'path': dyn('spec.resources'), 'value': variables.spec.resources}] : [])
+      + (has(variables.spec.backup) && has(variables.spec.backup.resources) ? [{'path': dyn('spec.backup.resources'), 'value': variables.spec.backup.resources}] : [])
+      + (has(variables.spec.backup) && has(variables.spec.backup.archiverResources) ? [{'path': dyn('spec.backup.archiverResources'), 'value': variables.spec.backup.archiverResources}] : [])
+      + (has(variables.spec.proxy) && has(variables.spec.proxy.resources) ? [{'path': dyn('spec.proxy.resources'), 'value': variables.spec.proxy.resources}] : [])
+      + (has(variables.spec.podTemplate) && has(variables.spec.podTemplate.sidecars) ? variables.spec.podTemplate.sidecars : []).filter(item, has(item.resources)).map(item, {'path': dyn('spec.podTemplate.sidecars[' + item.name + '].resources'), 'value': item.resources})
+      + (has(variables.spec.podTemplate) && has(variables.spec.podTemplate.initContainers) ? variables.spec.podTemplate.initContainers : []).filter(item, has(item.resources)).map(item, {'path': dyn('spec.podTemplate.initContainers[' + item.name + '].resources'), 'value': item.resources}))
+      .filter(field, !(field in ((has(variables.oldSpec.resources) ? [{'path': dyn('spec.resources'), 'value': variables.oldSpec.resources}] : [])
+      + (has(variables.oldSpec.backup) && has(variables.oldSpec.backup.resources) ? [{'path': dyn('spec.backup.resources'), 'value': variables.oldSpec.backup.resources}] : [])
+      + (has(variables.oldSpec.backup) && has(variables.oldSpec.backup.archiverResources) ? [{'path': dyn('spec.backup.archiverResources'), 'value': variables.oldSpec.backup.archiverResources}] : [])
+      + (has(variables.oldSpec.proxy) && has(variables.oldSpec.proxy.resources) ? [{'path': dyn('spec.proxy.resources'), 'value': variables.oldSpec.proxy.resources}] : [])
+      + (has(variables.oldSpec.podTemplate) && has(variables.oldSpec.podTemplate.sidecars) ? variables.oldSpec.podTemplate.sidecars : []).filter(item, has(item.resources)).map(item, {'path': dyn('spec.podTemplate.sidecars[' + item.name + '].resources'), 'value': item.resources})
+      + (has(variables.oldSpec.podTemplate) && has(variables.oldSpec.podTemplate.initContainers) ? variables.oldSpec.podTemplate.initContainers : []).filter(item, has(item.resources)).map(item, {'path': dyn('spec.podTemplate.initContainers[' + item.name + '].resources'), 'value': item.resources}))))
+    name: containers
+  - expression: variables.containers.filter(field, !field.path.startsWith('spec.backup.'))
+    name: servingContainers
+  - expression: |-
+      ((has(variables.spec.podTemplate) && has(variables.spec.podTemplate.volumes) ? variables.spec.podTemplate.volumes : []).filter(item, has(item.ephemeral) && has(item.ephemeral.volumeClaimTemplate) && has(item.ephemeral.volumeClaimTemplate.spec) && has(item.ephemeral.volumeClaimTemplate.spec.resources)).map(item, {'path': dyn('spec.podTemplate.volumes[' + item.name + '].ephemeral.volumeClaimTemplate.spec.resources'), 'value': item.ephemeral.volumeClaimTemplate.spec.resources}))
+      .filter(field, !(field in ((has(variables.oldSpec.podTemplate) && has(variables.oldSpec.podTemplate.volumes) ? variables.oldSpec.podTemplate.volumes : []).filter(item, has(item.ephemeral) && has(item.ephemeral.volumeClaimTemplate) && has(item.ephemeral.volumeClaimTemplate.spec) && has(item.ephemeral.volumeClaimTemplate.spec.resources)).map(item, {'path': dyn('spec.podTemplate.volumes[' + item.name + '].ephemeral.volumeClaimTemplate.spec.resources'), 'value': item.ephemeral.volumeClaimTemplate.spec.resources}))))
+    name: claims
+  - expression: variables.containers + variables.claims
+    name: resources
+  - expression: |-
+      ((has(variables.spec.podTemplate) && has(variables.spec.podTemplate.volumes) ? variables.spec.podTemplate.volumes : []).filter(item, has(item.emptyDir) && has(item.emptyDir.sizeLimit)).map(item, {'path': dyn('spec.podTemplate.volumes[' + item.name + '].emptyDir.sizeLimit'), 'value': item.emptyDir.sizeLimit}))
+      .filter(field, !(field in ((has(variables.oldSpec.podTemplate) && has(variables.oldSpec.podTemplate.volumes) ? variables.oldSpec.podTemplate.volumes : []).filter(item, has(item.emptyDir) && has(item.emptyDir.sizeLimit)).map(item, {'path': dyn('spec.podTemplate.volumes[' + item.name + '].emptyDir.sizeLimit'), 'value': item.emptyDir.sizeLimit}))))
+    name: sizeLimits
+{{- end }}
+{{- if .Values.clusterResources }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/name: katazuke
+  name: katazuke-mysql-resources
+spec:
+  policyName: katazuke-mysql-resources
+  validationActions:
+  - Deny
+{{- end }}

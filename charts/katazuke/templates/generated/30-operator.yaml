@@ -22,6 +22,14 @@ spec:
     spec:
       affinity:
         nodeAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - preference:
+              matchExpressions:
+              - key: kubernetes.io/arch
+                operator: In
+                values:
+                - amd64
+            weight: 100
           requiredDuringSchedulingIgnoredDuringExecution:
             nodeSelectorTerms:
             - matchExpressions:
@@ -29,6 +37,7 @@ spec:
                 operator: In
                 values:
                 - amd64
+                - arm64
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
           - podAffinityTerm:
@@ -52,8 +61,6 @@ spec:
               fieldPath: metadata.namespace
         - name: KATAZUKE_IMAGE
           value: localhost/katazuke/katazuke:dev
-        - name: KATAZUKE_IMAGE_ARCHITECTURES
-          value: amd64
         - name: KATAZUKE_PROTECT_CRD
           value: 'true'
         image: localhost/katazuke/katazuke:dev

@@ -153,6 +153,11 @@ spec:
         )
       record: katazuke:cluster_planned
     - expr: |
+        max by (namespace, cluster) (
+          last_over_time(katazuke_cluster_condition{condition="Progressing",status="True"}[90s])
+        ) == 1
+      record: katazuke:cluster_progressing
+    - expr: |
         max by (namespace, cluster, condition) (
           last_over_time(katazuke_cluster_condition{status="False"}[90s])
         ) == 1
@@ -174,6 +179,7 @@ spec:
         )
         unless on (namespace, cluster)
           katazuke_cluster_situation{situation=~"AckedDataMissing|AckedDataUncertain|ApplierBroken|Blocked|Bootstrapping|Diverged"}
+        unless on (namespace, cluster) katazuke:cluster_progressing
         unless on (namespace, cluster) (
           katazuke_cluster_situation{situation="PrimaryUnclear"}
           and on (namespace, cluster) katazuke_agent_mysqld_read_only == 0
@@ -218,6 +224,7 @@ spec:
         summary: MySQL cluster {{ "{{" }} $labels.namespace }}/{{ "{{" }} $labels.cluster }} is running with reduced durability
       expr: |
         katazuke:cluster_condition_false{condition="Durable"}
+        unless on (namespace, cluster) katazuke:cluster_progressing
         unless on (namespace, cluster) katazuke_cluster_situation{situation="Bootstrapping"}
       for: 15m
       labels:
@@ -229,6 +236,7 @@ spec:
         summary: MySQL cluster {{ "{{" }} $labels.namespace }}/{{ "{{" }} $labels.cluster }} cannot fail over automatically
       expr: |
         katazuke:cluster_condition_false{condition="FailoverPossible"}
+        unless on (namespace, cluster) katazuke:cluster_progressing
         and on (namespace, cluster) katazuke_cluster_acknowledgements > 0
         unless on (namespace, cluster) katazuke_cluster_situation{situation="PrimaryUnclear"}
       for: 15m
@@ -264,6 +272,7 @@ spec:
         summary: MySQL cluster {{ "{{" }} $labels.namespace }}/{{ "{{" }} $labels.cluster }} has not been Healthy for an hour {{ "{{" }}- with printf "katazuke_cluster_situation{namespace='%s',cluster='%s'}" $labels.namespace $labels.cluster | query }} ({{ "{{" }} . | first | label "situation" }}){{ "{{" }} end }}
       expr: |
         katazuke:cluster_condition_false{condition="Healthy"}
+        unless on (namespace, cluster) katazuke:cluster_progressing
         unless on (namespace, cluster) katazuke_cluster_situation{situation="PrimaryUnclear"}
       for: 1h
       labels:
@@ -454,6 +463,7 @@ spec:
         summary: The backup of MySQL cluster {{ "{{" }} $labels.namespace }}/{{ "{{" }} $labels.cluster }} has failed or is overdue
       expr: |
         katazuke:backup_condition_false{condition="BackedUp"}
+        unless on (namespace, cluster) katazuke:cluster_progressing
         unless on (namespace, cluster) katazuke:cluster_planned
       for: 1h
       labels:
