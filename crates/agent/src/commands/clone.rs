@@ -36,6 +36,7 @@ pub(crate) fn start_clone(
     let agent = Arc::clone(agent);
     let donor = donor.clone();
     tokio::spawn(async move {
+        agent.job_slot.pause_after_failure().await;
         let result = run_clone_job(&agent, &donor).await;
         agent.volume_status.refresh(&LiveBinlog::default());
         agent.job_slot.end(result);

@@ -25,6 +25,7 @@ pub(crate) fn start_initialization(agent: &Arc<Agent>) -> Result<CommandOutcome,
         .begin(JobKind::Initialise, "initializing the data directory");
     let agent = Arc::clone(agent);
     tokio::spawn(async move {
+        agent.job_slot.pause_after_failure().await;
         let result = initialize_datadir(&agent).await;
         agent.volume_status.refresh(&LiveBinlog::default());
         agent.job_slot.end(result);

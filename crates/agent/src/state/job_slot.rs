@@ -1,11 +1,14 @@
 //! Publishes the progress of the one long-running job that a command may start, such as a clone.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use wire::{JobKind, JobProgress};
 
 use crate::error::CommandError;
 use crate::state::published::PublishedState;
+
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(crate) struct JobSlot(pub(super) Arc<PublishedState>);
@@ -19,6 +22,17 @@ impl JobSlot {
         };
         // Keep the previous failure until a job succeeds. Otherwise retries would hide it.
         self.0.publish(|state| state.job = Some(job));
+    }
+
+    /// The operator repeats a failed job at once. Without this pause, one that fails quickly would
+    /// start mysqld and change the cluster's status many times per second.
+    pub(crate) async fn pause_after_failure(&self) {
+        let state = self.0.get();
+        if let (Some(job), Some(failure)) = (state.job, state.job_failure) {
+            self.set_stage(&format!("waiting to retry after: {failure}"), None);
+            tokio::time::sleep(RETRY_PAUSE).await;
+            self.set_stage(&job.stage, None);
+        }
     }
 
     pub(crate) fn set_stage(&self, stage: &str, percent: Option<u8>) {

@@ -70,6 +70,19 @@ async fn a_failed_initialization_reports_its_first_error() {
     let message = state.job_failure.unwrap();
     let cause = "'latin1_bin' is not valid for CHARACTER SET 'utf8mb4'";
     assert!(message.ends_with(cause), "{message}");
+
+    cluster.instances[0].append_to_my_cnf("collation_server=utf8mb4_bin");
+    cluster.send(0, Command::Initialise).await;
+    cluster
+        .wait_for_state(0, "a pause before the next attempt", |state| {
+            let job = state.job.as_ref();
+            job.is_some_and(|job| job.stage == format!("waiting to retry after: {message}"))
+        })
+        .await;
+    let state = cluster
+        .wait_for_state(0, "its end", |state| state.job.is_none())
+        .await;
+    assert_eq!(state.job_failure, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
