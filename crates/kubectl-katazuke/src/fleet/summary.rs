@@ -174,9 +174,17 @@ impl Summary {
         }
     }
 
-    /// The first sentence of the worst problem.
+    /// The first sentence of the worst problem. A cluster that is being created reports its step
+    /// first, so the sentence with the obstacle is preferred.
     pub(crate) fn cause(&self) -> &str {
-        let message = self.problems.first().map_or("", |problem| &problem.message);
+        let Some(problem) = self.problems.first() else {
+            return "";
+        };
+        let obstacle = ["Cause: ", "The last attempt failed: "]
+            .iter()
+            .find_map(|label| problem.message.split_once(label))
+            .filter(|_| problem.reason == "Bootstrapping");
+        let message = obstacle.map_or(problem.message.as_str(), |(_, rest)| rest);
         message.find(". ").map_or(message, |end| &message[..=end])
     }
 }

@@ -285,6 +285,19 @@ fn creation_is_a_notice_until_it_stalls() {
 }
 
 #[test]
+fn the_list_shows_what_holds_up_a_creation() {
+    for (why, expected) in [
+        ("It waits. Cause: No image. Correct it.", "No image."),
+        ("It starts. The last attempt failed: MY-1.", "MY-1."),
+        ("It starts. Then it waits.", "It starts."),
+    ] {
+        let mut object = cluster("shop", "Bootstrapping", &[]);
+        object["status"]["why"] = json!(why);
+        assert_eq!(summaries(&objects([object]))[0].cause(), expected);
+    }
+}
+
+#[test]
 fn the_operator_has_a_minute_for_the_first_status() {
     for (created, level) in [("11:59:30", Level::Notice), ("11:59:00", Level::Warning)] {
         let mut object = cluster("shop", "", &[]);

@@ -128,8 +128,11 @@ fn diagnose_scheduling(pod: &Pod) -> Option<PodDiagnosis> {
         .clone()
         .unwrap_or_else(|| "Unschedulable".to_owned());
     let text = condition.message.clone().unwrap_or_else(|| reason.clone());
+    // The scheduler appends the remedies that it has tried, which do not explain the problem.
+    let remedies = [" no new claims to deallocate", " preemption: "];
+    let end = remedies.iter().filter_map(|it| text.find(it)).min();
     Some(PodDiagnosis {
-        message: format!("not scheduled: {text}"),
+        message: format!("not scheduled: {}", &text[..end.unwrap_or(text.len())]),
         reason,
     })
 }
@@ -271,6 +274,14 @@ mod tests {
         let cause = ("data-shop-0-0", "quota of disks.example is used up");
         let expected = format!("{expected}: {}", cause.1);
         assert_eq!(diagnose_with_pvcs(&pod, &[cause]), Some(expected));
+    }
+
+    #[test]
+    fn omits_what_the_scheduler_has_tried() {
+        let message = "3 Insufficient cpu. no new claims to deallocate, preemption: 0/3 nodes";
+        let condition = json!({"type": "PodScheduled", "status": "False", "message": message});
+        let (_, message) = diagnose(&json!({"conditions": [condition]})).unwrap();
+        assert_eq!(message, "not scheduled: 3 Insufficient cpu.");
     }
 
     /// The scheduler can wait minutes for a volume without updating the Pod's status.

@@ -27,8 +27,9 @@ async fn shared_node_is_reported_once_until_the_instances_are_spread() {
     let (env, process) = start("mysql:9.7", 3).await;
     schedule(&env, ["a", "b", "a"]).await;
     let message = "Instances shop-0, shop-2 share node a. If that node fails, writes stop. If their \
-        volumes are lost with it, acknowledged writes can be lost. Make another node available, \
-        then delete the Pod of one of these replicas. If its volume is local to the node, move it \
+        volumes are lost with it, acknowledged writes can be lost. Provide another node that \
+        spec.podTemplate allows, then delete the Pod of one of them that is a replica. \
+        If its volume is local to the node, move it \
         with `kubectl katazuke rebuild shop REPLICA --namespace db` instead.";
     let expected = json!([{"reason": "InstancesShareNode", "message": message}]);
     assert_eq!(env.status("shop")["warnings"], expected);

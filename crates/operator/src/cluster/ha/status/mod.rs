@@ -271,7 +271,7 @@ fn status_message(inputs: &StatusInputs<'_>) -> String {
         Plan::Settled | Plan::Do(_) => inputs.failure_message.as_deref(),
     };
     let blocker = blocker
-        .filter(|blocker| *blocker != text)
+        .filter(|blocker| !text.starts_with(blocker))
         .map(str::to_owned);
     let found = inputs
         .resources

@@ -40,8 +40,9 @@ pub(crate) fn placement_warnings(pass: Pass<'_>, last: &ResourceReport) -> Vec<C
     let problems = describe_shared("node", &nodes, replicas);
     if !problems.is_empty() {
         let advice = format!(
-            "Make another node available, then delete the Pod of one of these replicas. If its \
-             volume is local to the node, move it with {rebuild} instead."
+            "Provide another node that spec.podTemplate allows, then delete the Pod of one of \
+             them that is a replica. If its volume is local to the node, move it with {rebuild} \
+             instead."
         );
         return to_warnings(SHARED_NODE, &problems, &advice);
     }
