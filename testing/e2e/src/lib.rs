@@ -54,6 +54,9 @@ const HEALTHY_SECONDS_MAX: u64 = 240;
 const REPORT_SECONDS_MAX: u64 = 120;
 /// The timeout for all objects to be deleted.
 const DELETE_SECONDS_MAX: u64 = 180;
+/// The timeout for a namespace to be deleted. Kubernetes first waits for half of the Pods' grace
+/// period of 300 s, even if they stop sooner.
+pub const NAMESPACE_DELETE_SECONDS_MAX: u64 = 150 + 90;
 
 static TEST_BED: OnceLock<TestHarness> = OnceLock::new();
 
@@ -235,13 +238,13 @@ impl ClusterFixture {
     }
 
     /// Waits until the namespace no longer exists.
-    pub fn wait_for_namespace_deletion(&self, seconds_max: u64) {
+    pub fn wait_for_namespace_deletion(&self) {
         let namespaces: Api<Namespace> = Api::all(test_bed().client());
         let name = &self.name.namespace;
         let what = format!("namespace {name} to be gone");
         let wait = WaitOptions {
             what: &what,
-            seconds_max,
+            seconds_max: NAMESPACE_DELETE_SECONDS_MAX,
         };
         let mut terminal = self.terminal.lock().unwrap_or_else(PoisonError::into_inner);
         let gone = |harness: &TestHarness| {

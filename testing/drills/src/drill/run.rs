@@ -160,6 +160,11 @@ impl<'a> DrillRunner<'a> {
     ) -> Result<(), DrillError> {
         let harness = self.harness;
         let namespace = &name.namespace;
+        // Kubernetes deletes a namespace minutes sooner if it has no Pods. A failure only costs that time.
+        let delete = "delete mysqlclusters --all --cascade=foreground --timeout=60s --namespace";
+        let _ = harness
+            .cluster
+            .kubectl(delete.split(' ').chain([namespace.as_str()]));
         let namespaces: Api<k8s_openapi::api::core::v1::Namespace> = Api::all(harness.client());
         let delete = async {
             match namespaces

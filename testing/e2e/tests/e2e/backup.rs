@@ -190,7 +190,7 @@ fn restores_declared_users_and_databases() {
 
     // The finalizers must not hold up the namespace.
     source.delete_namespace();
-    source.wait_for_namespace_deletion(180);
+    source.wait_for_namespace_deletion();
 }
 
 #[test]

@@ -70,7 +70,8 @@ fn creation_and_the_deletion_of_the_namespace_are_notices() {
         is_available
     });
     cluster.kubectl(&["delete", "namespace", namespace, "--wait=false"]);
-    cluster.poll_until("the cluster to be deleted", || {
+    let timeout = e2e::NAMESPACE_DELETE_SECONDS_MAX;
+    cluster.poll_with_timeout(timeout, "the cluster to be deleted", || {
         let listed = list();
         assert!(listed.is_null() || listed["level"] == "Notice", "{listed}");
         listed.is_null()

@@ -24,5 +24,5 @@ fn no_finalizer_keeps_the_watched_namespace() {
     assert_eq!(user["metadata"]["finalizers"], finalizers);
 
     cluster.delete_namespace();
-    cluster.wait_for_namespace_deletion(120);
+    cluster.wait_for_namespace_deletion();
 }

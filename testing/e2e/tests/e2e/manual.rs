@@ -75,7 +75,12 @@ fn run(test: &str, mut example: Value) {
         }
     }
     cluster.delete_namespace();
-    cluster.wait_for_namespace_deletion(180);
+    // The next example needs only the CPU and memory. The namespace itself takes minutes longer.
+    cluster.poll_until("the Pods to be deleted", || {
+        cluster
+            .kubectl(&["get", "pods", "--output=name"])
+            .is_empty()
+    });
 }
 
 fn items<'a>(spec: &'a mut Value, pointer: &str) -> impl Iterator<Item = &'a mut Value> {

@@ -44,8 +44,8 @@ fn c2_a_namespace_can_be_deleted_in_every_situation() {
     let begun = Instant::now();
     clusters.iter().for_each(ClusterFixture::delete_namespace);
     for (cluster, uid) in clusters.iter().zip(&uids) {
+        cluster.wait_for_namespace_deletion();
         cluster.assert_no_leftovers(uid, false);
-        cluster.wait_for_namespace_deletion(120);
         println!("{}: {:.0} s", cluster.name, begun.elapsed().as_secs_f64());
     }
 }

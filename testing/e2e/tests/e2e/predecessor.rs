@@ -36,7 +36,7 @@ fn sync(spec: &Value) -> ClusterFixture {
 
 fn lose_namespace(cluster: ClusterFixture) {
     cluster.delete_namespace();
-    cluster.wait_for_namespace_deletion(180);
+    cluster.wait_for_namespace_deletion();
     drop(cluster);
 }
 

@@ -285,7 +285,7 @@ fn lose_namespace(engine: &mut Engine, application: &Application) {
     });
     engine.stop();
     cluster.delete_namespace();
-    cluster.wait_for_namespace_deletion(180);
+    cluster.wait_for_namespace_deletion();
     engine.start();
     engine.wait_until_synced(cluster);
     application.assert_waves_waited();

@@ -12,9 +12,6 @@ use serde_json::{Value, json};
 use testbed::terminal::Terminal;
 use testbed::workload::WriteHistory;
 
-/// The timeout for deleting a namespace and its contents (C3).
-const NAMESPACE_SECONDS_MAX: u64 = 120;
-
 fn healthy_cluster(test: &str, spec: &Value) -> ClusterFixture {
     let cluster = ClusterFixture::create(test, spec);
     cluster.wait_until_healthy();
@@ -56,7 +53,7 @@ fn c3_deletes_namespace_with_operator_and_cluster() {
         cluster.kubectl(&["label", "namespace", &cluster.name.namespace, &unprotected]);
         let begun = Instant::now();
         cluster.delete_namespace();
-        cluster.wait_for_namespace_deletion(NAMESPACE_SECONDS_MAX);
+        cluster.wait_for_namespace_deletion();
         println!("gone after {:.0} s", begun.elapsed().as_secs_f64());
         (cluster.name.clone(), uid)
     };
