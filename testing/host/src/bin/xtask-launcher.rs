@@ -11,8 +11,8 @@ use host::{
 };
 use nix::sys::statvfs::statvfs;
 
-/// The disk space of a first run, as in docs/performance.md.
-const DEMO_GIB: u128 = 12;
+/// The disk space of a first run (docs/performance.md), with room for the volumes.
+const DEMO_GIB: u128 = 10;
 const TESTS_GIB: u128 = 30;
 
 fn main() -> ExitCode {
