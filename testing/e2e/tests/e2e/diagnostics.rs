@@ -61,7 +61,7 @@ fn creation_and_the_deletion_of_the_namespace_are_notices() {
     let namespace = cluster.name.namespace.as_str();
     let list = || {
         let output = run(plugin().args(["status", "-n", namespace, "-o", "json"])).unwrap();
-        serde_json::from_str::<Value>(&output).unwrap()["clusters"][0].take()
+        serde_json::from_str::<Value>(&output).unwrap()["clusters"][0].clone()
     };
     cluster.wait_until("the cluster to be available", |_| {
         let listed = list();
