@@ -4,7 +4,6 @@
 
 use api::{ContainerResources, PodTemplate, ProxySpec, RestoreSpec};
 use k8s_openapi::api::core::v1::Pod;
-use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -123,9 +122,7 @@ pub(crate) fn compute_spec_hash(
     cluster: &ValidatedCluster,
     instance: InstanceGeneration,
 ) -> Option<String> {
-    let mut resources = cluster.resources.clone();
-    normalize_quantities(&mut resources.requests);
-    normalize_quantities(&mut resources.limits);
+    let resources = quantity::normalized(&cluster.resources);
     let input = SpecHashInput {
         ordinal: instance.ordinal,
         generation: instance.generation,
@@ -184,11 +181,7 @@ pub(crate) fn proxy_spec_hash(cluster: &ValidatedCluster, proxy: &ProxySpec) -> 
         termination_grace_period_seconds: None,
         ..cluster.pod_template.clone()
     };
-    let mut resources = proxy.resources.clone();
-    if let Some(resources) = &mut resources {
-        normalize_quantities(&mut resources.requests);
-        normalize_quantities(&mut resources.limits);
-    }
+    let resources = proxy.resources.as_ref().map(quantity::normalized);
     // A quota may require these limits. Resizing the instances must not replace the proxies.
     let limited = cluster.resources.limits.keys();
     let limited: Vec<_> = limited.filter(|_| resources.is_none()).collect();
@@ -200,14 +193,6 @@ pub(crate) fn proxy_spec_hash(cluster: &ValidatedCluster, proxy: &ProxySpec) -> 
         template,
     );
     sha256_hex(&serde_json::to_vec(&input).unwrap_or_default())
-}
-
-fn normalize_quantities(quantities: &mut BTreeMap<String, Quantity>) {
-    for amount in quantities.values_mut() {
-        if let Some(nano) = quantity::to_nano_units(amount) {
-            *amount = Quantity(format!("{nano}n"));
-        }
-    }
 }
 
 fn sha256_hex(bytes: &[u8]) -> String {

@@ -1,5 +1,6 @@
 //! Compares Kubernetes quantities by value with integer arithmetic, so `6G` equals `6000M`.
 
+use api::ContainerResources;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
 /// The fixed-point scale. The smallest suffix is `n`.
@@ -27,6 +28,19 @@ pub fn is_equal(a: &Quantity, b: &Quantity) -> bool {
         (Some(a), Some(b)) => a == b,
         (Some(_) | None, _) => a == b,
     }
+}
+
+/// Writes each amount in one form, so that equal values compare and hash equally. Spec hashes
+/// depend on this form: changing it would restart Pods.
+pub fn normalized(resources: &ContainerResources) -> ContainerResources {
+    let mut resources = resources.clone();
+    let ContainerResources { requests, limits } = &mut resources;
+    for amount in requests.values_mut().chain(limits.values_mut()) {
+        if let Some(nano) = to_nano_units(amount) {
+            *amount = Quantity(format!("{nano}n"));
+        }
+    }
+    resources
 }
 
 /// A factor as multiplier and divisor.

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{Api, ResourceExt};
 use manifests::labels::MAINTENANCE_STATE;
+use manifests::quantity::normalized;
 use manifests::{FieldManager, ValidatedCluster, names, parse_user_config};
 use wire::layout::MY_CNF_FILE;
 
@@ -40,8 +41,15 @@ pub(super) async fn reconcile_config_map(
         (ACCEPTED_IMAGE.to_owned(), valid_spec.cluster.image.clone()),
         (IMAGE_HISTORY.to_owned(), history),
     ]);
+    let live = objects.config_maps.get(&desired.name_any()).cloned();
+    // Another spelling of the same amounts, such as 1024Mi for 1Gi, causes no write.
+    let resources = &valid_spec.cluster.resources;
+    let resources = match live.as_deref().and_then(stored_state) {
+        Some(stored) if normalized(&stored.resources) == normalized(resources) => stored.resources,
+        Some(_) | None => resources.clone(),
+    };
     let state = StoredMaintenance {
-        resources: valid_spec.cluster.resources.clone(),
+        resources,
         pod_template: valid_spec.cluster.pod_template.clone(),
         started: valid_spec.started.clone(),
     };
@@ -51,7 +59,6 @@ pub(super) async fn reconcile_config_map(
         let annotations = desired.annotations_mut();
         annotations.insert(MAINTENANCE_STATE.to_owned(), state);
     }
-    let live = objects.config_maps.get(&desired.name_any()).cloned();
     applier
         .reconcile_object(pass, FieldManager::Config, &desired, live)
         .await
