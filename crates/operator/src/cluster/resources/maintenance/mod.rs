@@ -19,6 +19,7 @@ use katazuke_core::record::{Ordinal, Record};
 use katazuke_core::storage::replacement::Replacement;
 use kube::ResourceExt;
 use manifests::labels::{RESTARTED_AT, START_MAINTENANCE};
+use manifests::quantity::normalized;
 use manifests::{InstanceGeneration, ValidatedCluster, names};
 use sha2::{Digest, Sha256};
 
@@ -83,7 +84,7 @@ pub(super) fn observe(
     // The pending template may fit only the pending resources, and those only the pending settings.
     if (standing, trouble) == (Standing::Postponed, Trouble::Blocked)
         && current.cluster.pod_template != desired.pod_template
-        && current.cluster.resources != desired.resources
+        && normalized(&current.cluster.resources) != normalized(&desired.resources)
     {
         standing = Standing::New;
     }
@@ -141,7 +142,9 @@ pub(super) fn conclude(
         let mut message = pending_message(status, &pass.key.namespace, &pass.key.name);
         let mut online = decision.effective.clone();
         copy_dynamic_settings(&mut online, &gate.desired);
-        if online.config != spec.cluster.config && online.resources != gate.desired.resources {
+        if online.config != spec.cluster.config
+            && normalized(&online.resources) != normalized(&gate.desired.resources)
+        {
             message.push_str(
                 " The changed dynamic variables apply now, before the new resources; check that \
                  they fit the current memory.",
