@@ -5,7 +5,7 @@ use wire::backup::{BackupSummary, CatalogStatus};
 /// The estimate grows with every archived segment. Few distinct values limit status writes.
 const ESTIMATE_STEPS_MINUTES: [u64; 14] =
     [1, 2, 5, 10, 15, 30, 45, 60, 120, 180, 240, 360, 480, 720];
-/// About a quarter of the replay rate in docs/performance.md.
+/// About a quarter of the rate of `cargo xtask bench backup` on two cores.
 const SLOW_REPLAY_BYTES_PER_SECOND: u64 = 600_000;
 /// A verification may replay from three backups in turn, and more slowly than the last one did.
 const ESTIMATE_FACTOR: u64 = 4;
