@@ -11,6 +11,7 @@ use super::recorder::{
     ObservedSignals, SignalRecorder, SignalRecording, check_available_condition, check_kstatus,
     check_signals, kstatus_input,
 };
+use super::run::start_writer;
 use testbed::harness::{LogScan, MysqlClusterName, StatusSnapshot, TestHarness};
 use testbed::host::{project_root, write};
 use testbed::terminal::Terminal;
@@ -60,9 +61,14 @@ pub(super) fn verify_drill(
         recorder,
         expected_signals,
     } = witness;
-    let settled = verify_recovery(&mut context, &pvcs, logs);
+    let settled = verify_recovery(&mut context, table, &pvcs, logs);
     let heard = save_recording(&context, table, recorder);
-    let (last, healthy_seconds) = settled?;
+    let Recovery {
+        last,
+        healthy_seconds,
+        history,
+        stopped_micros,
+    } = settled?;
     let heard = heard?;
     let changes = last.epoch().saturating_sub(context.initial.epoch());
     let began = context.began_micros;
@@ -70,17 +76,15 @@ pub(super) fn verify_drill(
         harness,
         name,
         terminal,
-        writer,
         loss_accepted,
         ..
     } = context;
-    let history = writer.stop()?;
     verify_single_primary(&history, changes)?;
     let accepted_losses =
         verify_writes(harness, &name, (table, &history), loss_accepted, terminal)?;
     let signals = verify_signals(harness, table, (&heard, expected_signals), &history)?;
     Ok(DrillMeasurement {
-        gap_milliseconds: write_gap(&history, began, wall_micros()).map(|gap| gap.milliseconds()),
+        gap_milliseconds: write_gap(&history, began, stopped_micros).map(|gap| gap.milliseconds()),
         healthy_seconds,
         attempted: history.attempts.len(),
         acknowledged: history.acknowledged_writes().count(),
@@ -89,13 +93,22 @@ pub(super) fn verify_drill(
     })
 }
 
+/// The state in which a drill ended.
+struct Recovery {
+    last: StatusSnapshot,
+    healthy_seconds: f64,
+    history: WriteHistory,
+    /// When the drill's writer stopped.
+    stopped_micros: u64,
+}
+
 /// Checks that the cluster becomes Healthy, Ready and idle, with all PVCs and no logged errors.
-/// Returns its state and the recovery time in seconds.
 fn verify_recovery(
     context: &mut DrillContext<'_>,
+    table: &str,
     claims: &BTreeSet<(String, String)>,
     logs: &mut LogScan,
-) -> Result<(StatusSnapshot, f64), DrillError> {
+) -> Result<Recovery, DrillError> {
     logs.scan(context.harness)?;
     context.undo_faults()?;
     let healed = wall_micros();
@@ -108,7 +121,11 @@ fn verify_recovery(
     let wait = ["wait", &which, "--for=condition=Ready", READY_TIMEOUT_FLAG];
     // The context's kubectl would record a fault time.
     context.harness.cluster.kubectl(here.iter().chain(&wait))?;
-    verify_idle(context)?;
+    // The operator holds evictions while a replica lags. Under load, a slow machine can take
+    // minutes to apply the backlog of the fault.
+    let stopped_micros = wall_micros();
+    let history = context.writer.stop_in_place()?;
+    verify_idle(context, table)?;
     let now = context.pvcs()?;
     let gone: Vec<String> = claims
         .difference(&now)
@@ -120,7 +137,12 @@ fn verify_recovery(
     }
     logs.scan(context.harness)?;
     if logs.errors().is_empty() {
-        Ok((last, healthy_seconds))
+        Ok(Recovery {
+            last,
+            healthy_seconds,
+            history,
+            stopped_micros,
+        })
     } else {
         Err(DrillError::LogErrors(
             logs.errors().iter().cloned().collect(),
@@ -198,17 +220,20 @@ fn verify_writes(
     }
 }
 
-/// Checks that the audit log shows no operator writes, except events.
-fn verify_idle(context: &mut DrillContext<'_>) -> Result<(), DrillError> {
+/// Checks that the audit log shows no operator writes, except events, while a client writes.
+fn verify_idle(context: &mut DrillContext<'_>, table: &str) -> Result<(), DrillError> {
     // A requested comparison does not wait long for a replica that lags.
     context.wait_for_status("status.disruption to be absent", |it| !it.holds_evictions())?;
     context.harness.compare_instances(&context.name)?;
     context.wait_for_status("pending work to end", |it| !it.has_pending_work())?;
+    context.writer = start_writer(context.harness, &format!("{table}_idle"), 1)?;
+    context.wait_for_writes()?;
     // What a change of health still has to write (status, labels of claims).
     context.hold_fault(IDLE_PERIOD);
     let position = context.harness.cluster.audit_log().position()?;
     context.hold_fault(IDLE_PERIOD);
     let mut writes = context.harness.operator_writes(position)?;
+    context.writer.stop_in_place()?;
     writes.retain(|write| !write.is_event());
     match writes.first() {
         None => Ok(()),

@@ -131,16 +131,7 @@ impl<'a> DrillRunner<'a> {
             self.recreate_cluster(&name, setup, terminal)?;
         }
         let first = wait_until_healthy(self.harness, &name, terminal)?;
-        let record = history_path(table);
-        let arguments = RunArguments {
-            target: self.harness.primary_target(&name, table)?,
-            record,
-            clients: 4,
-            pause_milliseconds: 10,
-            seconds_max: WRITER_SECONDS_MAX,
-            is_patient: false,
-        };
-        let writer = Writer::start(CLIENT_NAMESPACE, &arguments)?;
+        let writer = start_writer(self.harness, table, 4)?;
         let mut context = DrillContext::new(
             self.harness,
             name,
@@ -248,6 +239,23 @@ fn wait_until_healthy(
         seconds_max: HEALTHY_SECONDS_MAX,
     };
     harness.wait_until(&wait, terminal, name, StatusSnapshot::is_ready_and_healthy)
+}
+
+pub(super) fn start_writer(
+    harness: &TestHarness,
+    table: &str,
+    clients: u32,
+) -> Result<Writer, DrillError> {
+    let arguments = RunArguments {
+        target: harness.primary_target(&drill_cluster_name(), table)?,
+        record: history_path(table),
+        clients,
+        // A rolling update waits for lagging replicas, so they need spare capacity to catch up.
+        pause_milliseconds: 80,
+        seconds_max: WRITER_SECONDS_MAX,
+        is_patient: false,
+    };
+    Ok(Writer::start(CLIENT_NAMESPACE, &arguments)?)
 }
 
 fn history_path(table: &str) -> PathBuf {

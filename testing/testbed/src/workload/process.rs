@@ -128,6 +128,11 @@ impl Writer {
 
     /// Stops the writer and returns its history. Fails if the history is incomplete.
     pub fn stop(mut self) -> Result<WriteHistory, WorkloadError> {
+        self.stop_in_place()
+    }
+
+    /// Like `stop`, for a writer that is a field. It cannot be used afterwards.
+    pub fn stop_in_place(&mut self) -> Result<WriteHistory, WorkloadError> {
         drop(self.child.stdin.take());
         let deadline = Instant::now() + Duration::from_secs(STOP_TIMEOUT_SECONDS);
         while self.exit_status()?.is_none() {
