@@ -71,6 +71,12 @@ fn is_healthy(env: &TestEnv) -> bool {
     env.is_healthy("shop")
 }
 
+/// A new leader keeps an inherited hold for longer than `SETTLE_TIME`, and must then release it.
+fn holds_evictions(env: &TestEnv) -> bool {
+    let cluster = env.api.get("mysqlclusters", "db", "shop");
+    cluster.is_some_and(|it| it["status"]["disruption"].is_object())
+}
+
 /// Builds the Healthy cluster from which each run starts.
 async fn healthy_snapshot(scenario: &CrashScenario) -> EnvSnapshot {
     let env = TestEnv::new(1, &[("shop", scenario.replicas)]);
@@ -133,7 +139,7 @@ async fn run_to_completion(
         if let Some(violation) = env.violation() {
             return Err(violation);
         }
-        if !(scenario.is_complete)(env) {
+        if !(scenario.is_complete)(env) || holds_evictions(env) {
             completed_at = None;
         } else if completed_at.is_none() {
             completed_at = Some(Instant::now());
