@@ -161,6 +161,13 @@ fn deleted_primary_resumes_while_replicas_apply_a_large_keyless_delete() {
         assert_eq!(rows.unwrap(), "150000");
         drop(locks);
         assert_eq!(cluster.app_sql(count), "1");
+        // The next test must not inherit the backlog, which takes minutes on a slow machine.
+        for replica in replicas {
+            let client = cluster.pod_client(replica);
+            cluster.poll_with_timeout(600, "the replica to apply the DELETE", || {
+                client.sql(count).is_ok_and(|rows| rows == "1")
+            });
+        }
         cluster.app_sql("DROP TABLE keyless");
     });
 }
