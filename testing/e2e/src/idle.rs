@@ -37,10 +37,16 @@ impl ClusterFixture {
             .unwrap();
     }
 
-    /// Asserts that the operators write nothing, including events, during `time`.
+    /// Asserts that an operator runs and writes nothing, including events, during `time`.
     pub fn assert_idle(fields: &[&Self], time: Duration) {
         let begun = audit_log_position();
-        std::thread::sleep(time);
+        std::thread::sleep(time / 2);
+        let halfway = audit_log_position();
+        std::thread::sleep(time / 2);
+        assert!(
+            test_bed().operator_renewed_lease(halfway).unwrap(),
+            "no operator renewed its Lease, so the absence of writes proves nothing"
+        );
         let writes = operator_writes(test_bed(), fields, begun).unwrap();
         let seconds = time.as_secs();
         println!(

@@ -71,6 +71,15 @@ impl TestHarness {
         Ok(events)
     }
 
+    /// Whether an operator has written a Lease after an audit log position, as a leader does.
+    pub fn operator_renewed_lease(&self, position: u64) -> Result<bool, HarnessError> {
+        let events = self.operator_events(position)?.into_iter();
+        Ok(events
+            .filter(AuditEvent::is_success)
+            .filter_map(|event| event.object_ref)
+            .any(|object| object.resource == "leases"))
+    }
+
     /// The operator's write requests after an audit log position.
     pub fn operator_writes(&self, position: u64) -> Result<Vec<OperatorWrite>, HarnessError> {
         let events = self.operator_events(position)?;
