@@ -127,7 +127,7 @@ fn restore_can_be_removed_only_after_it_succeeded() {
             .unwrap();
         case.documents[0]["status"] = json!({"restore": {"phase": phase}});
         assert_eq!(
-            table::validation_errors(&schema(), &case).len(),
+            table::validation_errors(&kube_cel::compile_schema(&schema()), &case).len(),
             errors,
             "{phase}"
         );

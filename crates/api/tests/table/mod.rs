@@ -9,7 +9,7 @@
 )]
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use kube_cel::Validator;
+use kube_cel::{CompiledSchema, compile_schema, validate_compiled};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -75,7 +75,7 @@ pub fn without_nulls(value: &Value) -> Value {
 }
 
 /// Returns the validation errors of the last document, as `path: message`.
-pub fn validation_errors(schema: &Value, case: &Case) -> Vec<String> {
+pub fn validation_errors(rules: &CompiledSchema, case: &Case) -> Vec<String> {
     let mut old: Option<Value> = None;
     let mut messages = Vec::new();
     for document in case.documents.iter().map(without_nulls) {
@@ -85,7 +85,7 @@ pub fn validation_errors(schema: &Value, case: &Case) -> Vec<String> {
             "{}: a setup document was rejected",
             case.file
         );
-        if let Err(errors) = Validator::new().validate(schema, &document, old.as_ref()) {
+        if let Err(errors) = validate_compiled(rules, &document, old.as_ref()) {
             for error in errors.into_vec() {
                 let field_path = if error.field_path.is_empty() {
                     "<nil>"
@@ -103,9 +103,10 @@ pub fn validation_errors(schema: &Value, case: &Case) -> Vec<String> {
 /// Asserts that each case has the result stated in its header. `admission` returns the error of
 /// an admission policy.
 pub fn assert_cases(schema: &Value, cases: &[Case], admission: impl Fn(&Case) -> Option<String>) {
+    let rules = compile_schema(schema);
     let mut wrong = Vec::new();
     for case in cases {
-        let mut messages = validation_errors(schema, case);
+        let mut messages = validation_errors(&rules, case);
         messages.extend(admission(case));
         let as_expected = match &case.refused {
             None => messages.is_empty(),
@@ -123,9 +124,10 @@ pub fn assert_cases(schema: &Value, cases: &[Case], admission: impl Fn(&Case) ->
 
 /// Returns the messages of the rules that no case triggers.
 pub fn uncovered_messages(schema: &Value, cases: &[Case]) -> Vec<String> {
+    let rules = compile_schema(schema);
     let seen: BTreeSet<String> = cases
         .iter()
-        .flat_map(|case| validation_errors(schema, case))
+        .flat_map(|case| validation_errors(&rules, case))
         .collect();
     let mut uncovered = Vec::new();
     walk(schema, &mut |message| {
