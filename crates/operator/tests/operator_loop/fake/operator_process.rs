@@ -29,6 +29,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use wire::{AgentState, Command, CommandOutcome, CommandRequest, CommandResponse, WatchFrame};
 
+use super::coalescing::Coalescer;
 use super::log;
 use super::test_env::{Clock, PodIdentity, SimulationState, TestEnv};
 
@@ -222,10 +223,11 @@ impl SimulatedAgent {
             std::future::pending::<()>().await;
         }
         if request.uri().path() == wire::PATH_WATCH {
-            let frames = futures::stream::unfold((self, None), |(this, previous)| async move {
-                let (frame, state) = this.frame(previous).await?;
+            let watch = (self, Coalescer::new());
+            let frames = futures::stream::unfold(watch, |(this, mut coalescer)| async move {
+                let frame = this.frame(&mut coalescer).await?;
                 let line = format!("{}\n", serde_json::to_string(&frame).unwrap());
-                Some((Ok(Part::data(Bytes::from(line))), (this, Some(state))))
+                Some((Ok(Part::data(Bytes::from(line))), (this, coalescer)))
             });
             return Ok(Response::new(StreamBody::new(frames).boxed_unsync()));
         }
@@ -384,21 +386,18 @@ impl SimulatedAgent {
         ))
     }
 
-    /// Returns the next watch frame as soon as the state changes, or a heartbeat.
-    async fn frame(&self, previous: Option<AgentState>) -> Option<(WatchFrame, AgentState)> {
+    /// Returns the next watch frame as soon as a state is due, or a heartbeat.
+    async fn frame(&self, coalescer: &mut Coalescer) -> Option<WatchFrame> {
         let started_at = Instant::now();
         loop {
             let (state, unanswered, silent) = self.state()?;
-            let is_unchanged = previous
-                .as_ref()
-                .is_some_and(|previous| equal_ignoring_sequence(previous, &state));
-            if !is_unchanged || started_at.elapsed() >= HEARTBEAT_INTERVAL {
-                let frame = WatchFrame {
-                    state: (!is_unchanged).then(|| Box::new(state.clone())),
+            let state = coalescer.offer(state).map(Box::new);
+            if state.is_some() || started_at.elapsed() >= HEARTBEAT_INTERVAL {
+                return Some(WatchFrame {
+                    state,
                     unanswered_milliseconds: unanswered,
                     source_silent_milliseconds: silent,
-                };
-                return Some((frame, state));
+                });
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -439,12 +438,4 @@ impl SimulatedAgent {
         let (state, _, _) = self.state().ok_or_else(connection_reset)?;
         Ok(CommandResponse { outcome, state })
     }
-}
-
-fn equal_ignoring_sequence(a: &AgentState, b: &AgentState) -> bool {
-    let b = AgentState {
-        sequence: a.sequence,
-        ..b.clone()
-    };
-    *a == b
 }
