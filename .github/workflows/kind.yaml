@@ -25,7 +25,6 @@ jobs:
           - {runner: ubuntu-24.04, builder: dist, mysql: "9.7", kubernetes: v1.37.0, kind: v0.33.0}
           - {runner: ubuntu-24.04-arm, builder: docker, mysql: "9.7", kubernetes: v1.37.0, kind: v0.33.0}
     env:
-      RUSTUP_TOOLCHAIN: "1.95"
       CARGO_PROFILE_DEV_DEBUG: "false"
       IMAGE: localhost/katazuke/katazuke:dev
       MYSQL_IMAGE: docker.io/library/mysql:${{ matrix.mysql }}
@@ -33,7 +32,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: rustup toolchain install
       # The profile of the runner's own MySQL would also confine /usr/sbin/mysqld in kind's Pods.
       - name: Unload the AppArmor profile for mysqld
         run: |

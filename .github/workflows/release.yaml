@@ -1,4 +1,4 @@
-# For a tag vVERSION, publishes the artifacts of `cargo xtask dist`:
+# For a tag vVERSION, runs the CI workflow and then publishes the artifacts of `cargo xtask dist`:
 #
 #   ghcr.io/OWNER/REPOSITORY:VERSION                  the image
 #   oci://ghcr.io/OWNER/REPOSITORY/charts/katazuke    the chart
@@ -16,19 +16,22 @@ defaults:
     shell: bash
 
 jobs:
-  # Compiling runs the build scripts of dependencies, so the first two jobs cannot write anywhere.
+  # Compiling runs the build scripts of dependencies, so only the last job can write anywhere.
+  tests:
+    uses: ./.github/workflows/ci.yaml
+    permissions:
+      contents: read
+
   macos-plugin:
     runs-on: macos-15
     timeout-minutes: 60
     permissions:
       contents: read
-    env:
-      RUSTUP_TOOLCHAIN: "1.95"
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target x86_64-apple-darwin
+      - run: rustup toolchain install && rustup target add x86_64-apple-darwin
       - run: >-
           cargo build --release --locked --package kubectl-katazuke
           --target aarch64-apple-darwin --target x86_64-apple-darwin
@@ -47,13 +50,12 @@ jobs:
     permissions:
       contents: read
     env:
-      RUSTUP_TOOLCHAIN: "1.95"
       CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER: aarch64-linux-gnu-gcc
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target aarch64-unknown-linux-gnu
+      - run: rustup toolchain install && rustup target add aarch64-unknown-linux-gnu
       - name: Check the tag
         run: |
           version=$(cargo metadata --no-deps --format-version 1 |
@@ -84,7 +86,7 @@ jobs:
 
   # skopeo, Helm and gh are part of the runner's image.
   publish:
-    needs: build
+    needs: [tests, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:
