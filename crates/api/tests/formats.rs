@@ -14,8 +14,9 @@ const SAMPLES: usize = 150;
 
 const ANY: RangeInclusive<u64> = 0..=u64::MAX;
 const POSITIVE: RangeInclusive<u64> = 1..=u64::MAX;
-const DURATIONS: [(&str, RangeInclusive<u64>); 13] = [
+const DURATIONS: [(&str, RangeInclusive<u64>); 14] = [
     ("mysqlclusters.maxDrainWait", ANY),
+    ("mysqlclusters.comparison.every", ANY),
     ("mysqlclusters.rebuild.keepOldVolumeFor", ANY),
     ("mysqlclusters.rebuild.keepArchiveFor", ANY),
     ("mysqlclusters.backup.keepFor", POSITIVE),
@@ -32,8 +33,6 @@ const DURATIONS: [(&str, RangeInclusive<u64>); 13] = [
         POSITIVE,
     ),
 ];
-/// Fields that no release has yet.
-const UNRELEASED: [&str; 1] = ["mysqlclusters.maxDrainWait"];
 const SCHEDULE: &str = "mysqlclusters.backup.schedule";
 const TIME: &str = "mysqlclusters.restore.time";
 
@@ -193,7 +192,7 @@ fn baseline_values_are_still_admitted() {
     };
     let owned = |texts: &str| texts.split('|').map(str::to_owned).collect::<Vec<_>>();
     let durations = owned("0s|0d|1s|007s|300s|1800s|5m|30m|24h|14d|99999s|99999h|99999d");
-    for (path, _) in DURATIONS.iter().filter(|it| !UNRELEASED.contains(&it.0)) {
+    for (path, _) in DURATIONS {
         assert_admitted(path, &durations);
     }
     let times = owned("2026-12-24T10:15:00Z|2028-02-29T23:59:59.123456789-23:59");
@@ -216,6 +215,7 @@ fn baseline_values_are_still_admitted() {
     for path in [
         "mysqlclusters.storage.size",
         "mysqlclusters.backup.scratch.size",
+        "mysqlclusters.backup.afterLogSize",
     ] {
         assert_admitted(path, &owned("20|100m|1Mi|20G|0.5Ti|6e9|21474836480"));
     }

@@ -27,6 +27,11 @@ fn records_are_read_and_written_without_loss() {
 }
 
 #[test]
+fn later_record_fields_are_kept() {
+    compat::assert_round_trip::<AgentRecord>("stored/agent-record.yaml");
+}
+
+#[test]
 fn stored_names() {
     let directory = tempfile::tempdir().unwrap();
     let _lock = VolumeLock::try_acquire(directory.path()).unwrap();

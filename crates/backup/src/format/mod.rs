@@ -184,5 +184,6 @@ pub(crate) mod tests {
     fn documents_match_baseline() {
         compat::assert_round_trip::<manifest::Manifest>("stored/backup-manifest.yaml");
         compat::assert_round_trip::<segment::Body>("stored/backup-segment-body.yaml");
+        compat::assert_round_trip::<segment::SegmentHeader>("stored/backup-segment-header.yaml");
     }
 }

@@ -44,11 +44,26 @@ fn wire_messages_match_baseline() {
     assert_round_trip::<upgrade_check::Request>("wire/upgrade-check-request.yaml");
     assert_round_trip::<upgrade_check::Response>("wire/upgrade-check-response.yaml");
     assert_round_trip::<wire::explanation::Explanation>("wire/explanation.yaml");
+    assert_round_trip::<wire::comparison::Settings>("wire/comparison-settings.yaml");
+    assert_round_trip::<wire::Warmup>("wire/warmup.yaml");
+    assert_round_trip::<wire::warmup::Request>("wire/hot-pages-request.yaml");
+    assert_round_trip::<wire::warmup::HotPages>("wire/hot-pages.yaml");
+    assert_round_trip::<proxy::Progress>("wire/proxy-progress.yaml");
+    assert_round_trip::<wire::forecast::Forecast>("wire/proxy-forecast.yaml");
+    assert_round_trip::<wire::login::Request>("wire/proxy-account-request.yaml");
+    assert_round_trip::<wire::login::Account>("wire/proxy-account.yaml");
+    assert_round_trip::<wire::session::Request>("wire/proxy-inspect-request.yaml");
+    assert_round_trip::<wire::session::Inspections>("wire/proxy-inspections.yaml");
 }
 
 #[test]
 fn source_history_matches_baseline() {
     assert_round_trip::<SourceHistory>("stored/source-history.yaml");
+}
+
+#[test]
+fn stored_differences_match_baseline() {
+    assert_round_trip::<backup::InstanceDifference>("stored/backup-difference.yaml");
 }
 
 #[test]
@@ -88,6 +103,7 @@ fn paths_ports_and_certificate_names_match_baseline() {
         "archiver-file": backup::ARCHIVER_FILE,
         "restored-dir": backup::RESTORED_DIR_NAME,
         "backup-common-name": backup::backup_common_name("shop"),
+        "encryption-dir": backup::ENCRYPTION_DIR,
     });
     assert_document("wire/layout.yaml", &current);
 }
@@ -114,6 +130,8 @@ fn protocol_constants_match_baseline() {
         "backup-stage-donor-busy": backup::STAGE_DONOR_BUSY,
         "compare-exit-different": source::COMPARE_EXIT_DIFFERENT,
         "proxy-session-attribute": proxy::SESSION_ATTRIBUTE,
+        "compare-exit-incomplete": source::COMPARE_EXIT_INCOMPLETE,
+        "proxy-forecast-path": wire::forecast::PATH_FORECAST,
     });
     assert_document("wire/constants.yaml", &current);
 }

@@ -90,7 +90,11 @@ fn remove_widened_transition_rules(released: &mut Value) {
     ] {
         let path = format!("{SCHEMA}{object}/x-kubernetes-validations");
         if let Some(Value::Array(rules)) = released.pointer_mut(&path) {
-            rules.retain(|it| !it["rule"].as_str().unwrap().contains(marker));
+            rules.retain(|it| {
+                let rule = it["rule"].as_str().unwrap();
+                let is_replacement = rule.contains("'Bootstrapping'");
+                is_replacement || !rule.contains(marker)
+            });
         }
     }
 }
@@ -272,6 +276,7 @@ fn pod_spec_hashes_match_baseline() {
         "backups",
         "standby",
         "proxy",
+        "encrypted",
     ];
     let hashes = names.into_iter().flat_map(|name| {
         let pod = manifests::pod(&cluster(name), INSTANCE, "katazuke:newer");
@@ -437,6 +442,17 @@ fn labels_and_annotations_match_baseline() {
         ("force-upgrade", operator::k8s::labels::FORCE_UPGRADE),
         ("proxy", proxy::POD_LABEL),
         ("restart-request", proxy::RESTART_REQUEST),
+        (
+            "accept-inexact-restore",
+            wire::backup::ACCEPT_INEXACT_RESTORE,
+        ),
+        ("do-not-disrupt", labels::DO_NOT_DISRUPT),
+        (
+            "do-not-disrupt-by-default",
+            labels::DO_NOT_DISRUPT_BY_DEFAULT,
+        ),
+        ("min-available-after-hold", labels::MIN_AVAILABLE_AFTER_HOLD),
+        ("target-hash", backup::TARGET_HASH),
     ]);
     assert_document("kubernetes/labels-and-annotations.yaml", &current);
 }
@@ -466,7 +482,9 @@ fn field_managers_match_baseline() {
 
 #[test]
 fn baseline_annotation_values_are_parsed() {
-    let mut values: BTreeMap<String, String> = compat::load("kubernetes/annotation-values.yaml");
+    let releases: Vec<BTreeMap<String, String>> =
+        compat::load_each("kubernetes/annotation-values.yaml");
+    let mut values: BTreeMap<String, String> = releases.into_iter().flatten().collect();
 
     let kept = values.remove(labels::KEPT_BECAUSE).unwrap();
     assert_eq!(RetentionReason::parse(&kept), RetentionReason::Replaced(3));

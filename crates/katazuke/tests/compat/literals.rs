@@ -50,3 +50,15 @@ fn standby_file_names_match_baseline() {
     let released = compat::read(file);
     compat::assert_lines(file, released.lines().filter(|name| source.contains(name)));
 }
+
+#[test]
+fn private_annotation_and_backup_names_match_baseline() {
+    for (file, directory) in [
+        ("stored/annotation-names.txt", "operator/src"),
+        ("stored/backup-names.txt", "backup/src"),
+    ] {
+        let source = shipped_source(&crates().join(directory));
+        let released = compat::read(file);
+        compat::assert_lines(file, released.lines().filter(|name| source.contains(name)));
+    }
+}

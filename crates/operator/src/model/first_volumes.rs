@@ -185,3 +185,13 @@ pub(crate) fn class_of(pvc: &PersistentVolumeClaim) -> Option<&String> {
 fn phase_of(pvc: &PersistentVolumeClaim) -> Option<&str> {
     pvc.status.as_ref()?.phase.as_deref()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn annotation_matches_baseline() {
+        compat::assert_round_trip::<VolumeRequest>("stored/first-request.yaml");
+    }
+}

@@ -235,3 +235,13 @@ impl ImageHistory {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn annotation_matches_baseline() {
+        compat::assert_round_trip::<ImageHistory>("stored/image-history.yaml");
+    }
+}

@@ -19,6 +19,11 @@ fn from_6e7e8822_keeps_backups_and_users_working() {
     upgrade_with_backups_and_users(Release::WITH_PROXY);
 }
 
+#[test]
+fn from_5ee08102_keeps_backups_and_users_working() {
+    upgrade_with_backups_and_users(Release::WITH_COMPARISON);
+}
+
 fn upgrade_with_backups_and_users(release: Release) {
     install_release(release);
     let _store = ObjectStore::start(&test_bed().cluster).unwrap();

@@ -42,6 +42,11 @@ impl Release {
         commit: "6e7e88220233e2588832e16c750c74d234a66fa5",
         image: "localhost/katazuke/katazuke:6e7e8822",
     };
+    /// The release that added the comparison of instances and encrypted backups.
+    pub const WITH_COMPARISON: Self = Self {
+        commit: "5ee081026ab95697f8d4c0959c0f4f121b24f387",
+        image: "localhost/katazuke/katazuke:5ee08102",
+    };
 
     /// The release's `deploy/*.yaml` as one YAML stream that uses its image.
     pub fn manifests(self) -> Result<String, ImageError> {

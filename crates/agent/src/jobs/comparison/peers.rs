@@ -163,3 +163,15 @@ pub(super) fn store(options: &Options, ledger: &Ledger) -> bool {
         true
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ledger_and_messages_match_baseline() {
+        compat::assert_round_trip::<Ledger>("stored/instance-comparison.yaml");
+        compat::assert_round_trip::<Request>("wire/peer-comparison-request.yaml");
+        compat::assert_round_trip::<Response>("wire/peer-comparison-response.yaml");
+    }
+}

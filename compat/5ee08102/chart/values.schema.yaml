@@ -1,0 +1,6 @@
+properties:
+  image:
+    properties:
+      architectures:
+        items:
+          enum: [any]

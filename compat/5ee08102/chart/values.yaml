@@ -1,0 +1,2 @@
+image:
+  architectures: [amd64, any]

@@ -1,0 +1,4 @@
+- kind: ValidatingAdmissionPolicy
+  metadata: {name: katazuke-mysql-resources}
+- kind: ValidatingAdmissionPolicyBinding
+  metadata: {name: katazuke-mysql-resources}

@@ -1,0 +1,1 @@
+{compare-exit-incomplete: 8, proxy-forecast-path: /forecast}

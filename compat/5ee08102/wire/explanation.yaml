@@ -1,0 +1,2 @@
+- switchovers:
+  - {requested: shop-1, target: shop-1, blocker: example}

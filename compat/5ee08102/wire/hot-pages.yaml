@@ -1,0 +1,1 @@
+- {tablespaces: {'1': shop/orders}, pages: [[1, 2]]}

@@ -1,0 +1,1 @@
+{encryption-dir: /etc/katazuke/encryption}

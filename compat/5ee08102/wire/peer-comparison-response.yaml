@@ -1,0 +1,1 @@
+- {mysql_port: 3306, obstacle: example, ledger: {revision: [1, 2]}}

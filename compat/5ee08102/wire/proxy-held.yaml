@@ -1,0 +1,1 @@
+- {stream: 1, hold: 2, has_inspected: true}

@@ -1,0 +1,1 @@
+- connections: {'1': StoredProgram}
