@@ -1,5 +1,5 @@
-//! Helpers for end-to-end tests. They fail unless the local cluster is running (`cargo xtask
-//! cluster up`).
+//! Helpers for end-to-end tests. Except for [`api_server`], they fail unless the local cluster is
+//! running (`cargo xtask cluster up`).
 
 #![allow(
     clippy::unwrap_used,
@@ -8,6 +8,7 @@
 )]
 
 mod alerts;
+mod api_server;
 mod browser;
 mod children;
 mod clients;
@@ -23,6 +24,7 @@ mod sql;
 mod standalone;
 
 pub use alerts::{AlertWatcher, SIMULATED_ALERTS};
+pub use api_server::{ApiServer, api_server};
 pub use browser::Browser;
 pub use clients::{BackgroundClient, ClientConfig, http_get, python_program, scripts_directory};
 pub use diagnostics::plugin;

@@ -44,3 +44,18 @@ pub fn conda_environment(
     })?;
     Ok(prefix)
 }
+
+/// Returns the prefix of an environment with the server and clients of a MySQL series.
+pub fn conda_mysql(series: &str, progress: &Progress) -> Result<PathBuf, HostError> {
+    let [server, client] = conda_mysql_packages(series);
+    conda_environment("mysql", &[&server, &client], progress)
+}
+
+/// The server and client packages that are nearest to a MySQL series, such as "8.4".
+pub fn conda_mysql_packages(series: &str) -> [String; 2] {
+    ["mysql-server", "mysql-client"].map(|package| match series {
+        "9.7" => format!("{package}>=9.6,<9.8"),
+        "8.4" => format!("{package}=8.4.2"),
+        _ => format!("{package}={series}"),
+    })
+}

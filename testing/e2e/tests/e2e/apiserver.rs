@@ -2,15 +2,20 @@
 //! the object for an update.
 
 use std::path::{Path, PathBuf};
+use std::sync::Once;
 
 use api::{GROUP, KIND, VERSION};
+use e2e::{ApiServer, api_server};
 use kube::Api;
 use kube::api::{
     ApiResource, DeleteParams, DynamicObject, GroupVersionKind, Patch, PatchParams, PostParams,
 };
+use kube::core::Request;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use testbed::harness::{HarnessError, MysqlClusterName, TestHarness, WaitOptions};
+use testbed::harness::{
+    Environment, HarnessError, Kubectl, MysqlClusterName, TestHarness, WaitOptions,
+};
 use testbed::host::{project_root, run_with_stdin};
 use testbed::terminal::Terminal;
 
@@ -49,7 +54,7 @@ fn case(path: &Path) -> ValidationCase {
     }
 }
 
-fn resources(harness: &TestHarness, kind: &str) -> Api<DynamicObject> {
+fn resources(harness: &ApiServer, kind: &str) -> Api<DynamicObject> {
     let plural = format!("{}s", kind.to_lowercase());
     let kind = GroupVersionKind::gvk(GROUP, VERSION, kind);
     let resource = ApiResource::from_gvk_with_plural(&kind, &plural);
@@ -57,11 +62,10 @@ fn resources(harness: &TestHarness, kind: &str) -> Api<DynamicObject> {
 }
 
 /// Submits the last document and returns any validation error.
-fn validate_case(harness: &TestHarness, case: &ValidationCase) -> Result<(), String> {
+fn validate_case(harness: &ApiServer, case: &ValidationCase) -> Result<(), String> {
     let kind = &case.judged.types.as_ref().unwrap().kind;
     let resources = resources(harness, kind);
     let name = case.judged.metadata.name.clone().unwrap();
-    // Applied, as an update by replacement would race with an operator.
     let apply = PatchParams::apply("e2e");
     for document in &case.before {
         let applied = Patch::Apply(document);
@@ -120,40 +124,38 @@ fn difference(case: &ValidationCase, answer: &Result<(), String>) -> Option<Stri
 
 #[test]
 fn validates_cluster_fixtures() {
-    install_policies(&e2e::bare_test_bed());
-    check_fixtures("specs", "deploy/00-crd.yaml", 11);
+    check_fixtures("specs", 11);
 }
 
 #[test]
 fn validates_backup_fixtures() {
-    check_fixtures("backups", "deploy/00-crd.yaml", 2);
+    check_fixtures("backups", 2);
 }
 
 #[test]
 fn validates_database_and_user_fixtures() {
-    check_fixtures("databases", "deploy/00-crd.yaml", 2);
-    check_fixtures("users", "deploy/00-crd.yaml", 2);
+    check_fixtures("databases", 2);
+    check_fixtures("users", 2);
 }
 
 #[test]
 fn validates_game_day_fixtures() {
-    let definitions = "deploy/game-days/00-crds.yaml";
-    check_fixtures("game_days", definitions, 11);
+    check_fixtures("game_days", 11);
 }
 
-pub(crate) fn install_crds(harness: &TestHarness, file: &str) {
+pub(crate) fn install_crds<C: Environment + Kubectl>(harness: &TestHarness<C>, file: &str) {
     let path = project_root().join(file);
     harness.apply(&path).unwrap();
     wait_until_established(harness, &format!("--filename={}", path.display()));
 }
 
 /// `kubectl wait` fails while the conditions of a new CRD are still null.
-fn wait_until_established(harness: &TestHarness, crds: &str) {
+fn wait_until_established<C: Environment + Kubectl>(harness: &TestHarness<C>, crds: &str) {
     let wait = WaitOptions {
         what: "the CRDs to be established",
         seconds_max: 60,
     };
-    let established = |harness: &TestHarness| {
+    let established = |harness: &TestHarness<C>| {
         let columns =
             r#"--output=custom-columns=E:.status.conditions[?(@.type=="Established")].status"#;
         let output = harness
@@ -168,9 +170,21 @@ fn wait_until_established(harness: &TestHarness, crds: &str) {
         .unwrap();
 }
 
-/// Installs the CRD and the policies, and waits until the API server enforces them.
-fn install_policies(harness: &TestHarness) {
-    install_crds(harness, "deploy/00-crd.yaml");
+/// The shared API server, with the CRDs and the policies for settings. They are installed only
+/// once, because applying the CRDs takes seconds.
+pub(crate) fn api_server_with_crds() -> &'static ApiServer {
+    static INSTALL: Once = Once::new();
+    let harness = api_server();
+    INSTALL.call_once(|| {
+        install_crds(harness, "deploy/00-crd.yaml");
+        install_crds(harness, "deploy/game-days/00-crds.yaml");
+        install_policies(harness);
+    });
+    harness
+}
+
+/// Installs the policies for settings, and waits until the API server enforces them.
+fn install_policies(harness: &ApiServer) {
     harness
         .apply(&project_root().join("deploy/26-settings.yaml"))
         .unwrap();
@@ -182,7 +196,7 @@ fn install_policies(harness: &TestHarness) {
     let cluster = MysqlClusterName::new("default", "shop");
     for file in ["forced-datadir.yaml", "limits-not-an-amount.yaml"] {
         let probe = case(&specs.join(file));
-        let denied = |harness: &TestHarness| Ok(validate_case(harness, &probe).err());
+        let denied = |harness: &ApiServer| Ok(validate_case(harness, &probe).err());
         harness
             .wait(&wait, &mut Terminal::new(), &cluster, denied)
             .unwrap();
@@ -191,8 +205,7 @@ fn install_policies(harness: &TestHarness) {
 
 #[test]
 fn null_removes_a_setting_and_the_largest_config_fits_the_cost_limit() {
-    let harness = e2e::bare_test_bed();
-    install_policies(&harness);
+    let harness = api_server_with_crds();
     let mut config: Value = (0..64)
         .map(|index| (format!("k{index:0127}"), "v".repeat(1024)))
         .collect();
@@ -203,7 +216,7 @@ fn null_removes_a_setting_and_the_largest_config_fits_the_cost_limit() {
         "spec": {"image": "mysql:9.7", "storage": {"size": "1Gi"}, "paused": true, "config": config},
     });
     cluster["spec"]["config"]["without_value"] = Value::Null;
-    let clusters = resources(&harness, KIND);
+    let clusters = resources(harness, KIND);
     let cluster = serde_json::from_value(cluster).unwrap();
     let created = harness
         .api_request("create", clusters.create(&PostParams::default(), &cluster))
@@ -224,18 +237,18 @@ fn null_removes_a_setting_and_the_largest_config_fits_the_cost_limit() {
 
 #[test]
 fn every_resource_in_the_documentation_is_valid() {
-    let harness = e2e::bare_test_bed();
-    install_policies(&harness);
-    install_crds(&harness, "deploy/game-days/00-crds.yaml");
+    let harness = api_server_with_crds();
+    // The request of `kubectl create --dry-run=server --validate=strict`.
     let validate = |resource: &Value| {
-        let mut kubectl = harness.cluster.kubectl_command();
-        kubectl.args([
-            "create",
-            "--dry-run=server",
-            "--validate=strict",
-            "--filename=-",
-        ]);
-        run_with_stdin(&mut kubectl, &resource.to_string())
+        let kind = resource["kind"].as_str().unwrap_or(KIND).to_lowercase();
+        let path = format!("/apis/{GROUP}/{VERSION}/namespaces/kube-public/{kind}s");
+        let body = resource.to_string().into_bytes();
+        let mut request = Request::new(&path)
+            .create(&PostParams::default(), body)
+            .unwrap();
+        let uri = format!("{path}?dryRun=All&fieldValidation=Strict");
+        *request.uri_mut() = uri.parse().unwrap();
+        harness.block_on(harness.client().request_text(request))
     };
     let resources = e2e::documented_resources();
     assert!(resources.len() > 5, "only {} examples", resources.len());
@@ -250,9 +263,8 @@ fn every_resource_in_the_documentation_is_valid() {
     }
 }
 
-fn check_fixtures(folder: &str, definitions: &str, refused_min: usize) {
-    let harness = e2e::bare_test_bed();
-    install_crds(&harness, definitions);
+fn check_fixtures(folder: &str, refused_min: usize) {
+    let harness = api_server_with_crds();
     let cases = cases(folder);
     let refused = cases.iter().filter(|case| case.refused.is_some()).count();
     assert!(
@@ -262,7 +274,7 @@ fn check_fixtures(folder: &str, definitions: &str, refused_min: usize) {
     );
     let wrong: Vec<String> = cases
         .iter()
-        .filter_map(|case| difference(case, &validate_case(&harness, case)))
+        .filter_map(|case| difference(case, &validate_case(harness, case)))
         .collect();
     assert!(
         wrong.is_empty(),
@@ -275,19 +287,15 @@ fn check_fixtures(folder: &str, definitions: &str, refused_min: usize) {
 
 #[test]
 fn validates_deploy_manifests() {
-    let harness = e2e::bare_test_bed();
+    let harness = api_server_with_crds();
     for folder in ["deploy", "deploy/game-days"] {
         harness.apply(&project_root().join(folder)).unwrap();
     }
 }
 
-/// Runs without an operator. The default is needed because kstatus treats a missing status as
-/// success.
-#[test]
-fn default_status_is_unseen() {
-    let harness = e2e::bare_test_bed();
-    install_crds(&harness, "deploy/00-crd.yaml");
-    let namespace = "e2e-unseen";
+/// Creates the MySQLCluster `shop`, which no operator reconciles, and reads it back as JSON.
+pub(crate) fn create_unseen_cluster(namespace: &str) -> String {
+    let harness = api_server_with_crds();
     harness.ensure_namespace(namespace).unwrap();
     let resource = json!({
         "apiVersion": format!("{GROUP}/{VERSION}"),
@@ -296,19 +304,20 @@ fn default_status_is_unseen() {
         "spec": {"image": "mysql:9.7", "storage": {"size": "1Gi"}},
     });
     harness.apply_text(&resource.to_string()).unwrap();
-    let kubectl = |words: &[&str]| {
-        let all = [&["--namespace", namespace], words].concat();
-        harness.cluster.kubectl(all).unwrap()
-    };
-    let object = kubectl(&["get", "mysqlcluster", "shop", "--output", "json"]);
+    let get = ["get", "mysqlcluster/shop", "-n", namespace, "--output=json"];
+    harness.cluster.kubectl(get).unwrap()
+}
+
+#[test]
+fn default_status_is_unseen() {
+    let namespace = "e2e-unseen";
+    let object = create_unseen_cluster(namespace);
     let status = &serde_json::from_str::<Value>(&object).unwrap()["status"];
     assert_eq!(status["situation"], "Unseen");
     assert_eq!(status["conditions"][0]["status"], "Unknown");
-    let judged = harness.cluster.kstatus(&object).unwrap();
-    assert!(judged.contains("InProgress"), "{judged}");
-    let shown = kubectl(&["get", "mysqlcluster", "shop"]);
+    let get = ["get", "mysqlcluster/shop", "-n", namespace];
+    let shown = api_server_with_crds().cluster.kubectl(get).unwrap();
     assert!(shown.contains("Unseen"), "{shown}");
-    kubectl(&["delete", "namespace", namespace, "--wait=false"]);
 }
 
 /// Relies on validation ratcheting. The CRD is a copy in another group, so that other tests keep
@@ -321,7 +330,7 @@ fn values_stored_before_a_rule_existed_block_no_other_write() {
             fields.values_mut().for_each(remove_rules);
         }
     }
-    let harness = e2e::bare_test_bed();
+    let harness = api_server_with_crds();
     let kubectl = |words: &[&str]| harness.cluster.kubectl(words.to_vec());
     let crd_name = "stored.example.com";
     let mut current = json!(api::crd());
@@ -331,7 +340,7 @@ fn values_stored_before_a_rule_existed_block_no_other_write() {
     let mut earlier = current.clone();
     remove_rules(&mut earlier["spec"]["versions"][0]);
     harness.apply_text(&earlier.to_string()).unwrap();
-    wait_until_established(&harness, &format!("crd/{crd_name}"));
+    wait_until_established(harness, &format!("crd/{crd_name}"));
     let manifest = |name: &str| {
         format!(
             "apiVersion: example.com/{VERSION}
@@ -351,7 +360,7 @@ spec:
         what: "the rules to take effect",
         seconds_max: 60,
     };
-    let refusal = |harness: &TestHarness| {
+    let refusal = |harness: &ApiServer| {
         let mut kubectl = harness.cluster.kubectl_command();
         kubectl.args(["create", "--dry-run=server", "--filename=-"]);
         let error = run_with_stdin(&mut kubectl, &manifest("new")).err();

@@ -28,6 +28,7 @@ mod helm_migration;
 mod helm_namespace;
 mod helm_namespace_deletion;
 mod in_use;
+mod kstatus;
 mod maintenance;
 mod manual;
 mod monitoring;

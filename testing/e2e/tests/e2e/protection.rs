@@ -2,25 +2,28 @@
 //! policies of deploy/25-protection.yaml alone.
 
 use api::MySQLCluster;
+use e2e::ApiServer;
 use kube::api::{DeleteParams, ListParams};
 use kube::{Api, CustomResourceExt};
 use serde_json::json;
-use testbed::harness::{MysqlClusterName, TestHarness, WaitOptions};
+use testbed::harness::{Kubectl, MysqlClusterName, WaitOptions};
 use testbed::host::project_root;
 use testbed::terminal::Terminal;
+
+use crate::apiserver::api_server_with_crds;
 
 const LABEL: &str = manifests::labels::PROTECTED;
 
 /// A namespace, with the policies in force.
 struct TestNamespace {
-    harness: TestHarness,
+    harness: &'static ApiServer,
     namespace: &'static str,
 }
 
 impl TestNamespace {
     fn new(namespace: &'static str) -> Self {
-        let harness = e2e::bare_test_bed();
-        for file in ["00-crd.yaml", "10-namespace.yaml", "25-protection.yaml"] {
+        let harness = api_server_with_crds();
+        for file in ["10-namespace.yaml", "25-protection.yaml"] {
             harness
                 .apply(&project_root().join("deploy").join(file))
                 .unwrap();
@@ -62,7 +65,7 @@ impl TestNamespace {
             seconds_max: 90,
         };
         let about = MysqlClusterName::new(self.namespace, "kept");
-        let found = |_: &TestHarness| Ok(predicate(self).then_some(()));
+        let found = |_: &ApiServer| Ok(predicate(self).then_some(()));
         self.harness
             .wait(&wait, &mut Terminal::new(), &about, found)
             .unwrap();
@@ -72,7 +75,6 @@ impl TestNamespace {
         let resource = json!({
             "apiVersion": format!("{}/{}", api::GROUP, api::VERSION), "kind": api::KIND,
             "metadata": {"name": name, "namespace": self.namespace},
-            // An operator that is there makes neither Pods nor claims.
             "spec": {"image": "mysql:9.7", "paused": true, "storage": {"size": "1Gi"}, "deletion": deletion},
         });
         self.harness.apply_text(&resource.to_string()).unwrap();

@@ -13,7 +13,7 @@ use rcgen::{
 use crate::host::{HostError, create_folder, write};
 
 use super::ClusterError;
-use super::layout::{API_ON_HOST, API_SERVICE_ADDRESS, CONTROL_PLANE_ADDRESS, Layout, NodeNumber};
+use super::layout::{API_SERVICE_ADDRESS, CONTROL_PLANE_ADDRESS, Layout, NodeNumber};
 
 pub(super) const CA: &str = "ca";
 pub(super) const API_SERVER: &str = "kube-apiserver";
@@ -40,8 +40,12 @@ struct Subject<'a> {
     names: &'a [&'a str],
 }
 
-/// Generates all certificates and kubeconfigs.
-pub(super) fn generate(layout: &Layout, nodes: &[NodeNumber]) -> Result<(), ClusterError> {
+/// Generates all certificates and kubeconfigs. The host reaches the API server at `api_on_host`.
+pub(super) fn generate(
+    layout: &Layout,
+    nodes: &[NodeNumber],
+    api_on_host: &str,
+) -> Result<(), ClusterError> {
     create_folder(&layout.certificates())?;
     std::fs::set_permissions(layout.certificates(), Permissions::from_mode(0o700)).map_err(
         |source| HostError::File {
@@ -55,7 +59,7 @@ pub(super) fn generate(layout: &Layout, nodes: &[NodeNumber]) -> Result<(), Clus
     issue_api_server_certificate(layout, &authority)?;
     let (inside, on_host) = (
         format!("https://{CONTROL_PLANE_ADDRESS}:6443"),
-        format!("https://{API_ON_HOST}"),
+        format!("https://{api_on_host}"),
     );
     for user in users() {
         issue_certificate(layout, &authority, &user)?;

@@ -16,6 +16,7 @@ use super::layout::{
 use super::process::{self, NetworkNamespace, ProcessSpec, RestartPolicy};
 
 const ETCD_URL: &str = "http://127.0.0.1:2379";
+const ETCD_PEER_URL: &str = "http://127.0.0.1:2380";
 /// Also the name of the process record, like the two constants below.
 pub(super) const API_SERVER_PROCESS: &str = API_SERVER;
 pub(super) const ETCD_PROCESS: &str = "etcd";
@@ -71,7 +72,8 @@ pub(super) fn start_dns(layout: &Layout, localkube: &Path) -> Result<(), Cluster
 }
 
 pub(super) fn start_etcd(layout: &Layout, localkube: &Path) -> Result<(), ClusterError> {
-    start(layout, localkube, ETCD_PROCESS, etcd_args(layout))
+    let arguments = etcd_args(layout, ETCD_URL, ETCD_PEER_URL);
+    start(layout, localkube, ETCD_PROCESS, arguments)
 }
 
 pub(super) fn start_api_server(layout: &Layout, localkube: &Path) -> Result<(), ClusterError> {
@@ -118,29 +120,28 @@ fn os_strings(words: &[&str]) -> Vec<OsString> {
     words.iter().map(OsString::from).collect()
 }
 
-fn flag(name: &str, value: impl AsRef<Path>) -> OsString {
+pub(super) fn flag(name: &str, value: impl AsRef<Path>) -> OsString {
     let mut flag = OsString::from(format!("--{name}="));
     flag.push(value.as_ref());
     flag
 }
 
-fn etcd_args(layout: &Layout) -> Vec<OsString> {
+pub(super) fn etcd_args(layout: &Layout, client_url: &str, peer_url: &str) -> Vec<OsString> {
     vec![
         flag("data-dir", layout.control_plane().join("etcd")),
-        flag("listen-client-urls", ETCD_URL),
-        flag("advertise-client-urls", ETCD_URL),
-        flag("listen-peer-urls", "http://127.0.0.1:2380"),
+        flag("listen-client-urls", client_url),
+        flag("advertise-client-urls", client_url),
+        flag("listen-peer-urls", peer_url),
         flag("log-level", "warn"),
         // The control plane's disk never loses power here.
         "--unsafe-no-fsync".into(),
     ]
 }
 
-fn api_server_args(layout: &Layout) -> Vec<OsString> {
-    let toleration = TOLERATION_SECONDS.to_string();
+/// The flags for storage, authentication and authorization.
+pub(super) fn common_api_server_args(layout: &Layout, etcd_url: &str) -> Vec<OsString> {
     vec![
-        flag("etcd-servers", ETCD_URL),
-        flag("advertise-address", CONTROL_PLANE_ADDRESS.to_string()),
+        flag("etcd-servers", etcd_url),
         flag("client-ca-file", layout.certificate(CA)),
         flag("tls-cert-file", layout.certificate(API_SERVER)),
         flag("tls-private-key-file", layout.key(API_SERVER)),
@@ -156,6 +157,14 @@ fn api_server_args(layout: &Layout) -> Vec<OsString> {
         flag("service-cluster-ip-range", SERVICE_RANGE),
         flag("authorization-mode", "Node,RBAC"),
         flag("enable-admission-plugins", "NodeRestriction"),
+    ]
+}
+
+fn api_server_args(layout: &Layout) -> Vec<OsString> {
+    let toleration = TOLERATION_SECONDS.to_string();
+    let mut arguments = common_api_server_args(layout, ETCD_URL);
+    arguments.extend([
+        flag("advertise-address", CONTROL_PLANE_ADDRESS.to_string()),
         // Tests use this API, which is off by default in 1.34, in place of mutating webhooks.
         // With this gate, 1.32 becomes ready only if it serves the alpha version.
         flag("feature-gates", "MutatingAdmissionPolicy=true"),
@@ -176,7 +185,8 @@ fn api_server_args(layout: &Layout) -> Vec<OsString> {
         flag("audit-log-format", "json"),
         // Megabytes; a test that counts writes must not meet a rotated log.
         flag("audit-log-maxsize", "4096"),
-    ]
+    ]);
+    arguments
 }
 
 fn controller_manager_args(layout: &Layout) -> Vec<OsString> {

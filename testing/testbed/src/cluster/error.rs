@@ -70,6 +70,13 @@ pub enum ClusterError {
         seconds: u64,
         logs: PathBuf,
     },
+    #[error("failed to {operation} for the temporary control plane")]
+    TemporarySetup {
+        operation: &'static str,
+        source: std::io::Error,
+    },
+    #[error("the temporary control plane did not start: {problem}\n{logs}")]
+    TemporaryStartup { problem: String, logs: String },
     #[error("invalid JSON in the audit log or a cluster state file")]
     Audit(#[from] serde_json::Error),
     #[error("failed to remove {what}")]

@@ -2,6 +2,7 @@
 //!
 //! `up` runs the startup sequence and `teardown` reverts it. `handle`, `faults` and `audit` operate
 //! on a running cluster. `guest` tests the cluster on cgroup v2.
+//! `temporary` is a separate control plane that needs no root.
 //!
 //! The host's interfaces and routes are unchanged. No network namespace has a default route, so
 //! traffic cannot leave the machine.
@@ -31,6 +32,7 @@ mod ready;
 mod registry;
 mod simulated_pods;
 mod teardown;
+mod temporary;
 mod up;
 
 pub use audit::{AuditDeletion, AuditEvent, AuditLog, AuditPreconditions};
@@ -46,6 +48,7 @@ pub use packet_queue::delay_packets;
 pub use registry::Registry;
 pub use simulated_pods::SIMULATED_POD_NETWORK;
 pub use teardown::down;
+pub use temporary::TemporaryControlPlane;
 pub use up::{ExistingClusterPolicy, UpOptions, up};
 
 #[cfg(not(target_os = "linux"))]

@@ -136,7 +136,7 @@ fn create_cluster(
         cgroup::create_for_host(host)?;
     }
     network::create(nodes)?;
-    certificates::generate(layout, nodes)?;
+    certificates::generate(layout, nodes, API_ON_HOST)?;
     progress.step("network and certificates created");
     control_plane::start_api_components(layout, &artifacts.localkube)?;
     boot_all(layout, nodes, artifacts)?;

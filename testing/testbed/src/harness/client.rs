@@ -15,7 +15,8 @@ use serde::de::DeserializeOwned;
 use tokio::task::JoinHandle;
 
 use super::{HarnessError, MysqlClusterName, StatusSnapshot};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, TemporaryControlPlane};
+use crate::host::Progress;
 
 /// A Kubernetes cluster with Katazuke on it. Methods that need access to the nodes
 /// exist only for the local cluster.
@@ -38,6 +39,15 @@ impl TestHarness {
     pub fn new(cluster: Cluster) -> Result<Self, HarnessError> {
         let config = load_kubeconfig(&cluster.kubeconfig())?;
         Self::connect(cluster, config)
+    }
+}
+
+impl TestHarness<TemporaryControlPlane> {
+    /// Starts a temporary control plane and connects to it.
+    pub fn temporary(progress: &Progress) -> Result<Self, HarnessError> {
+        let control_plane = TemporaryControlPlane::start(progress)?;
+        let config = load_kubeconfig(&control_plane.kubeconfig())?;
+        Self::connect(control_plane, config)
     }
 }
 

@@ -1,10 +1,10 @@
 //! What the test harness needs from its Kubernetes cluster besides the API.
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, TemporaryControlPlane};
 
-/// The local cluster, or an existing one.
+/// The local cluster, a temporary control plane, or an existing cluster.
 pub trait Environment {
-    /// Where to find logs on this machine, as lines for a failure report.
+    /// Lines for a failure report: where to find the logs, or their ends if they are not kept.
     fn log_locations(&self) -> Vec<String> {
         Vec::new()
     }
@@ -22,5 +22,11 @@ impl Environment for Cluster {
             lines.push(format!("logs of Pods: {}", node.pod_logs().display()));
         }
         lines
+    }
+}
+
+impl Environment for TemporaryControlPlane {
+    fn log_locations(&self) -> Vec<String> {
+        self.log_tails()
     }
 }

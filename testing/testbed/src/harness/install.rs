@@ -1,7 +1,5 @@
 //! Installs Katazuke with kubectl from `deploy/`.
 
-use std::path::Path;
-
 use k8s_openapi::api::apps::v1::Deployment;
 use manifests::labels::{GAME_DAYS, GAME_DAYS_ALLOWED};
 use manifests::{GAME_DAYS_VARIABLE, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, game_days};
@@ -61,42 +59,6 @@ impl TestHarness {
         let allowed = format!("{GAME_DAYS}={GAME_DAYS_ALLOWED}");
         self.cluster
             .kubectl(["label", "--overwrite", "namespace", namespace, &allowed])?;
-        Ok(())
-    }
-
-    /// Applies a file or the files of a folder.
-    pub fn apply(&self, path: &Path) -> Result<(), HarnessError> {
-        let mut kubectl = self.cluster.kubectl_command();
-        kubectl
-            .args(["apply", "--server-side", "--filename"])
-            .arg(path);
-        crate::host::run(&mut kubectl)?;
-        Ok(())
-    }
-
-    /// Creates a namespace if it does not exist.
-    pub fn ensure_namespace(&self, name: &str) -> Result<(), HarnessError> {
-        let kind = "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\"";
-        let text = format!("{kind},\"metadata\":{{\"name\":\"{name}\"}}}}");
-        // kubectl's default field manager would remove the labels that `deploy/` applied.
-        self.apply_as("testbed", &text)
-    }
-
-    /// Applies a manifest.
-    pub fn apply_text(&self, text: &str) -> Result<(), HarnessError> {
-        let file = write_temp_file(text)?;
-        self.apply(file.path())
-    }
-
-    /// Applies a manifest as another field manager, forcing conflicts.
-    pub fn apply_as(&self, manager: &str, text: &str) -> Result<(), HarnessError> {
-        let file = write_temp_file(text)?;
-        let mut kubectl = self.cluster.kubectl_command();
-        kubectl
-            .args(["apply", "--server-side", "--force-conflicts"])
-            .args(["--field-manager", manager, "--filename"])
-            .arg(file.path());
-        crate::host::run(&mut kubectl)?;
         Ok(())
     }
 
@@ -167,17 +129,4 @@ impl TestHarness {
             Ok(predicate.then_some(()))
         })
     }
-}
-
-fn write_temp_file(text: &str) -> Result<tempfile::NamedTempFile, HarnessError> {
-    let file = tempfile::NamedTempFile::new().map_err(|source| {
-        let path = std::env::temp_dir();
-        crate::host::HostError::File {
-            operation: "create a file in",
-            path,
-            source,
-        }
-    })?;
-    crate::host::write(file.path(), text)?;
-    Ok(file)
 }

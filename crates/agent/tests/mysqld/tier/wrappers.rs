@@ -1,4 +1,4 @@
-//! Scripts that run the programs of a MySQL root file system on the host.
+//! Scripts that run the programs of a MySQL root file system or conda environment on the host.
 
 use std::{
     fs,
@@ -47,12 +47,18 @@ pub fn write_mysqld_wrapper(directory: &Path, user: User) -> PathBuf {
 /// The same, for the root file system that the environment variable names.
 pub fn write_mysqld_wrapper_for(variable: &str, directory: &Path, user: User) -> PathBuf {
     let root = std::env::var(variable).unwrap_or_else(|_| {
-        panic!("{variable} must name a root file system with mysqld in it; `cargo xtask test --full --tier mysqld` sets it")
+        panic!("{variable} must name a root file system or conda environment with mysqld in it; `cargo xtask test --full --tier mysqld` sets it")
     });
     let root = Path::new(&root);
+    let is_conda = root.join("conda-meta").exists();
+    let server = if is_conda {
+        "bin/mysqld"
+    } else {
+        "usr/sbin/mysqld"
+    };
     assert!(
-        root.join("usr/sbin/mysqld").exists(),
-        "no usr/sbin/mysqld in {}",
+        root.join(server).exists(),
+        "no {server} in {}",
         root.display()
     );
     let root = match user {
@@ -67,23 +73,30 @@ pub fn write_mysqld_wrapper_for(variable: &str, directory: &Path, user: User) ->
                    GRANT SELECT ON *.* TO auditor@localhost;\n\
                    CREATE USER IF NOT EXISTS hand@localhost IDENTIFIED BY 'hand';\n\
                    GRANT ALL ON *.* TO hand@localhost WITH GRANT OPTION;";
-    let script = format!(
-        "#!/bin/sh\nfor word in \"$@\"; do case $word in \
-         --init-file=*) echo \"{auditor}\" >>\"${{word#--init-file=}}\";; esac; done\nexec {root}/lib64/ld-linux-x86-64.so.2 --library-path \
-         {root}/usr/lib/x86_64-linux-gnu:{root}/usr/lib/mysql/private {root}/usr/sbin/mysqld \"$@\" \
-         --lc-messages-dir={root}/usr/share/mysql --character-sets-dir={root}/usr/share/mysql/charsets \
-         --plugin-dir={root}/usr/lib/mysql/plugin\n"
-    );
-    let converter = format!(
-        "#!/bin/sh\nexec {root}/lib64/ld-linux-x86-64.so.2 --library-path \
-         {root}/usr/lib/x86_64-linux-gnu {root}/usr/bin/mysql_tzinfo_to_sql \"{root}$1\"\n"
-    );
-    let client = |name| {
-        format!(
-            "#!/bin/sh\nexec {root}/lib64/ld-linux-x86-64.so.2 --library-path \
-             {root}/usr/lib/x86_64-linux-gnu:{root}/usr/lib/mysql/private {root}/usr/bin/{name} \"$@\"\n"
+    // A conda environment uses the host's loader and time zone files.
+    let (loader, prefix, plugins, zoneinfo_root) = if is_conda {
+        (String::new(), root.to_string(), "lib/plugin", String::new())
+    } else {
+        let loader = format!(
+            "{root}/lib64/ld-linux-x86-64.so.2 --library-path \
+             {root}/usr/lib/x86_64-linux-gnu:{root}/usr/lib/mysql/private "
+        );
+        (
+            loader,
+            format!("{root}/usr"),
+            "lib/mysql/plugin",
+            root.to_string(),
         )
     };
+    let script = format!(
+        "#!/bin/sh\nfor word in \"$@\"; do case $word in \
+         --init-file=*) echo \"{auditor}\" >>\"${{word#--init-file=}}\";; esac; done\n\
+         exec {loader}{root}/{server} \"$@\" --lc-messages-dir={prefix}/share/mysql \
+         --character-sets-dir={prefix}/share/mysql/charsets --plugin-dir={prefix}/{plugins}\n"
+    );
+    let converter =
+        format!("#!/bin/sh\nexec {loader}{prefix}/bin/mysql_tzinfo_to_sql \"{zoneinfo_root}$1\"\n");
+    let client = |name| format!("#!/bin/sh\nexec {loader}{prefix}/bin/{name} \"$@\"\n");
     for (path, text) in [
         (&directory.join("mysql"), client("mysql")),
         (&directory.join("mysqldump"), client("mysqldump")),

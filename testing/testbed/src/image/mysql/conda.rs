@@ -5,7 +5,8 @@ use std::process::Command;
 
 use super::debian;
 use crate::host::{
-    HostError, Progress, conda_environment, create_folder, hash_inputs, remove_folder, run, write,
+    HostError, Progress, conda_environment, conda_mysql_packages, create_folder, hash_inputs,
+    remove_folder, run, write,
 };
 
 const SCRIPT: &str = include_str!("conda-root.sh");
@@ -16,29 +17,31 @@ const DEBIAN_SUITE: &str = "bookworm";
 
 /// What differs between the images.
 pub(super) struct CondaImage {
-    packages: [&'static str; 2],
+    series: &'static str,
     removed_programs: &'static [&'static str],
 }
 
 /// Like the official image, it has no mysqlbinlog.
 pub(super) const MYSQL_8_4: CondaImage = CondaImage {
-    packages: ["mysql-server=8.4.2", "mysql-client=8.4.2"],
+    series: "8.4",
     removed_programs: &["mysqlbinlog"],
 };
 
 /// The substitute for Debian's 9.7.
 pub(super) const MYSQL_9: CondaImage = CondaImage {
-    packages: ["mysql-server>=9.6,<9.8", "mysql-client>=9.6,<9.8"],
+    series: "9.7",
     removed_programs: &[],
 };
 
 impl CondaImage {
     pub(super) fn cache_key(&self) -> String {
+        let [server, client] = conda_mysql_packages(self.series);
         hash_inputs(
             &[
                 &[SCRIPT, DEBIAN_SUITE],
                 self.removed_programs,
-                &self.all_packages(),
+                &[server.as_str(), client.as_str()],
+                &BASE_PACKAGES,
             ]
             .concat(),
         )
@@ -50,7 +53,9 @@ impl CondaImage {
         layer: &Path,
         progress: &Progress,
     ) -> Result<String, HostError> {
-        let environment = conda_environment("mysql", &self.all_packages(), progress)?;
+        let [server, client] = conda_mysql_packages(self.series);
+        let packages = [&[server.as_str(), client.as_str()][..], &BASE_PACKAGES].concat();
+        let environment = conda_environment("mysql", &packages, progress)?;
         let work = layer.with_extension("work");
         remove_folder(&work)?;
         create_folder(&work)?;
@@ -72,9 +77,5 @@ impl CondaImage {
             .arg("."))?;
         remove_folder(&work)?;
         Ok(version)
-    }
-
-    fn all_packages(&self) -> Vec<&'static str> {
-        [self.packages.as_slice(), &BASE_PACKAGES].concat()
     }
 }
