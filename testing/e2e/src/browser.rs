@@ -7,7 +7,8 @@ use std::process::{Child, ChildStdout, Stdio};
 use base64::Engine;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use testbed::host::{Progress, command_killed_with_parent, ensure_programs, write};
+use testbed::host::{Progress, command_killed_with_parent, write};
+use testbed::tools;
 
 /// Chromium reads commands from descriptor 3 and answers on 4.
 const LAUNCH: &str = r#"exec chromium "$@" 3<&0 4>&1 </dev/null >/dev/null 2>&1"#;
@@ -28,7 +29,7 @@ pub struct Browser {
 
 impl Browser {
     pub fn start() -> Self {
-        ensure_programs(&[("chromium", "chromium")], &Progress::stderr()).unwrap();
+        tools::CHROMIUM.install(&Progress::stderr()).unwrap();
         let profile = tempfile::tempdir().unwrap();
         let mut child = command_killed_with_parent("sh")
             .args(["-c", LAUNCH, "chromium", OFFLINE])

@@ -7,12 +7,10 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::{NamedTempFile, TempDir};
 use testbed::harness::{MysqlClusterName, TestHarness, WaitOptions};
-use testbed::host::{
-    HostError, Progress, ensure_programs, project_root, python_environment, read, run_with_stdin,
-    write,
-};
+use testbed::host::{HostError, Progress, project_root, read, run_with_stdin, write};
 use testbed::image::mysql_root;
 use testbed::terminal::Terminal;
+use testbed::tools;
 use testbed::workload::AppCredentials;
 
 use crate::{mysql_image, test_bed};
@@ -84,7 +82,7 @@ impl ClientConfig {
 
     /// sysbench, which is installed if it is missing.
     pub fn sysbench(&self) -> Command {
-        ensure_programs(&[("sysbench", "sysbench")], &Progress::stderr()).unwrap();
+        tools::SYSBENCH.install(&Progress::stderr()).unwrap();
         let mut command = on_client_host(Path::new("sysbench"));
         command.arg(format!(
             "--config-file={}",
@@ -105,8 +103,7 @@ pub fn scripts_directory() -> PathBuf {
 
 /// A program of the clients' virtual environment, which is created if it is missing.
 pub fn python_program(name: &str) -> PathBuf {
-    let requirements = scripts_directory().join("requirements.txt");
-    let environment = python_environment(&requirements, &Progress::stderr()).unwrap();
+    let environment = tools::PYTHON_CLIENTS.install(&Progress::stderr()).unwrap();
     environment.join("bin").join(name)
 }
 
@@ -171,7 +168,7 @@ impl Drop for BackgroundClient {
 
 /// Sends a GET request from the client host. Returns the body, or nothing if the request fails.
 pub fn http_get(url: &str) -> String {
-    ensure_programs(&[("curl", "curl")], &Progress::stderr()).unwrap();
+    tools::CURL.install(&Progress::stderr()).unwrap();
     let mut command = on_client_host(Path::new("curl"));
     command.args([
         "--silent",

@@ -21,7 +21,6 @@ pub fn shell_in_checkout(script: &str) -> Command {
     shell
         .args(["-ec", script])
         .current_dir(project_root())
-        .env("PATH", path.unwrap())
         .env("KUBECONFIG", test_bed().cluster.kubeconfig());
     // The variables that Cargo sets for a test would make it rebuild dependencies.
     for (name, value) in cargo_command().get_envs() {
@@ -30,6 +29,7 @@ pub fn shell_in_checkout(script: &str) -> Command {
             None => shell.env_remove(name),
         };
     }
+    shell.env("PATH", path.unwrap());
     shell
 }
 

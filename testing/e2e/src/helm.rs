@@ -6,7 +6,8 @@ use std::process::Command;
 
 use serde_json::json;
 use testbed::harness::mysqld_processes;
-use testbed::host::{HostError, Progress, conda_environment, project_root, run};
+use testbed::host::{HostError, Progress, command_with_go, project_root, run};
+use testbed::tools::{self, Tool};
 use testbed::workload::Writer;
 
 use crate::{ClusterFixture, test_bed};
@@ -15,17 +16,15 @@ use crate::{ClusterFixture, test_bed};
 const WRITES_PER_STEP: usize = 110;
 
 /// A command for `program` from a conda-forge package.
-pub fn conda_program(program: &str, package: &str) -> Command {
-    let prefix = conda_environment(program, &[package], &Progress::stderr()).unwrap();
+pub fn conda_program(program: &str, package: Tool) -> Command {
+    let prefix = package.install(&Progress::stderr()).unwrap();
     Command::new(prefix.join("bin").join(program))
 }
 
-/// A `go` subcommand in a module under `hack/`.
-pub fn go_command(module: &str, subcommand: &str) -> Command {
-    let mut go = Command::new("go");
-    go.current_dir(project_root().join("hack").join(module))
-        .env("CGO_ENABLED", "0")
-        .env("GOWORK", "off")
+/// A `go` subcommand in the directory of `module`.
+pub fn go_command(module: Tool, subcommand: &str) -> Command {
+    let mut go = command_with_go("go").unwrap();
+    go.current_dir(module.install(&Progress::stderr()).unwrap())
         .args([subcommand, "-trimpath", "-buildvcs=false"]);
     go
 }
@@ -43,8 +42,8 @@ impl Helm {
     /// A command without a Kubernetes cluster.
     pub fn command(self) -> Command {
         let package = match self {
-            Self::V3 => "kubernetes-helm=3.19.0",
-            Self::V4 => "kubernetes-helm=4.2.0",
+            Self::V3 => tools::HELM_3,
+            Self::V4 => tools::HELM_4,
         };
         let mut helm = conda_program("helm", package);
         helm.env("KUBECONFIG", "/dev/null");
@@ -54,7 +53,7 @@ impl Helm {
 
 /// A command for the `kubectl` that users install.
 pub fn standalone_kubectl() -> Command {
-    conda_program("kubectl", "kubernetes-client=1.34.3")
+    conda_program("kubectl", tools::KUBECTL)
 }
 
 /// The chart in this checkout.

@@ -7,7 +7,8 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 use testbed::cluster::CLIENT_ADDRESS;
-use testbed::host::{HostError, Progress, conda_environment, run, run_with_stdin, start};
+use testbed::host::{HostError, Progress, run, run_with_stdin, start};
+use testbed::tools::Tool;
 
 use crate::{ClusterFixture, profile, test_bed};
 
@@ -22,12 +23,10 @@ pub struct StandaloneServer {
 }
 
 impl StandaloneServer {
-    /// Installs conda-forge's build of `version` and starts it with GTIDs enabled. It has the
+    /// Installs `mysql` and starts it with GTIDs enabled. It has the
     /// profile's settings, as a standby must have those of its source, but does not require TLS.
-    pub fn start(version: &str, fixture: &ClusterFixture) -> Self {
-        let packages = ["server", "client"].map(|part| format!("mysql-{part}={version}"));
-        let packages = packages.each_ref().map(String::as_str);
-        let prefix = conda_environment("standalone", &packages, &Progress::stderr()).unwrap();
+    pub fn start(mysql: Tool, fixture: &ClusterFixture) -> Self {
+        let prefix = mysql.install(&Progress::stderr()).unwrap();
         let folder = tempfile::tempdir().unwrap();
         let mysqld = || {
             let mut command = test_bed().cluster.on_client_host();

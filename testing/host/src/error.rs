@@ -2,6 +2,14 @@
 
 use std::path::PathBuf;
 
+use super::advice_to_run_as_root;
+use super::go_toolchain::GO_SERIES;
+
+/// The page that explains how to install micromamba.
+pub const MICROMAMBA_INSTALLATION: &str =
+    "https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html";
+const GO_INSTALLATION: &str = "https://go.dev/doc/install";
+
 /// An operation on the host failed.
 #[derive(Debug, thiserror::Error)]
 pub enum HostError {
@@ -23,8 +31,8 @@ pub enum HostError {
         source: std::io::Error,
     },
     #[error(
-        "the local cluster needs root to create namespaces, mounts and loop devices; run it \
-         with sudo"
+        "the local cluster needs root to create namespaces, mounts and loop devices; {}",
+        advice_to_run_as_root()
     )]
     NotRoot,
     #[error(
@@ -60,12 +68,12 @@ pub enum HostError {
         source: Box<HostError>,
     },
     #[error(
-        "missing: {programs}; install with `apt-get install --no-install-recommends {packages}`"
+        "missing: {programs}; as root, run `apt-get install --no-install-recommends {packages}`"
     )]
     MissingPrograms { programs: String, packages: String },
     /// Something from conda-forge was requested, and micromamba is not installed.
     #[error(
-        "{needed_for} needs packages from conda-forge, but micromamba is not in PATH; install micromamba or add its directory to PATH"
+        "{needed_for} needs packages from conda-forge, but micromamba is not in PATH; install micromamba ({MICROMAMBA_INSTALLATION}) or add its directory to PATH"
     )]
     NoMicromamba { needed_for: &'static str },
     /// `KATAZUKE_KUBERNETES` has an unknown value.
@@ -74,13 +82,11 @@ pub enum HostError {
     #[error("the tests need Python 3.10 or later, but `python3` is older; put a newer one in PATH")]
     OldPython,
     #[error(
-        "Go {required} or newer is needed to build the programs of the local cluster (found: {found}); see https://go.dev/doc/install"
+        "Go {GO_SERIES} or later is not in PATH, and neither micromamba nor apt-get is available to install it; see {GO_INSTALLATION}"
     )]
-    Go {
-        required: String,
-        /// `go version`, or why there is none.
-        found: String,
-    },
+    NoGo,
+    #[error("failed to install Go {GO_SERIES} (to install it manually, see {GO_INSTALLATION})")]
+    GoInstallation(#[source] Box<HostError>),
 }
 
 /// Formats an error followed by its sources.

@@ -8,8 +8,8 @@ use std::process::Command;
 use super::kubernetes::{DEFAULT_PACKAGES, KubernetesSource};
 use super::run::symlink;
 use super::{
-    HostError, Progress, build_if_missing, cache_folder, conda_environment, hash_inputs,
-    project_root, read, rename, run,
+    HostError, Progress, build_if_missing, cache_folder, command_with_go, hash_inputs,
+    prebuilt_kubernetes, project_root, read, rename, run,
 };
 
 /// The project's own programs are mostly idle, and compile faster unoptimized.
@@ -26,28 +26,30 @@ pub struct LocalKube {
     pub pause: PathBuf,
 }
 
+impl LocalKube {
+    /// The paths in the cache, whether or not the programs are built.
+    pub(super) fn paths(source: KubernetesSource) -> Result<Self, HostError> {
+        let key = hash_inputs(&[
+            &hash_sources(&module_dir())?,
+            build_flag(source),
+            &format!("{source:?}"),
+        ]);
+        let folder = cache_folder().join(format!("localkube-{key}"));
+        Ok(Self {
+            localkube: folder.join("localkube"),
+            pause: folder.join("pause"),
+        })
+    }
+}
+
 /// Builds the programs, or finds them in the cache.
 pub fn local_kube(progress: &Progress) -> Result<LocalKube, HostError> {
     let source = KubernetesSource::detect()?;
-    let prebuilt = match source {
-        KubernetesSource::Prebuilt(packages) => {
-            Some(conda_environment("kubernetes", packages, progress)?.join("bin"))
-        }
-        KubernetesSource::Compiled => None,
-    };
-    let key = hash_inputs(&[
-        &hash_sources(&module_dir())?,
-        build_flag(source),
-        &format!("{source:?}"),
-    ]);
-    let folder = cache_folder().join(format!("localkube-{key}"));
-    let built = LocalKube {
-        localkube: folder.join("localkube"),
-        pause: folder.join("pause"),
-    };
+    let prebuilt = prebuilt_kubernetes(progress)?;
+    let built = LocalKube::paths(source)?;
     build_if_missing(&built.localkube, || {
         if let Some(prebuilt) = &prebuilt {
-            symlink(prebuilt, &folder.join("prebuilt"))?;
+            symlink(prebuilt, &built.localkube.with_file_name("prebuilt"))?;
         }
         build_binaries(source, &built, progress)
     })?;
@@ -56,20 +58,18 @@ pub fn local_kube(progress: &Progress) -> Result<LocalKube, HostError> {
 
 /// `go SUBCOMMAND` (`vet`, `test`, `build` or `list`) in hack/local-cluster. It has the
 /// flags of the default build, so it shares Go's build cache with [`local_kube`].
-pub fn go_command(subcommand: &str) -> Command {
-    let mut go = go_command_for(KubernetesSource::Prebuilt(&DEFAULT_PACKAGES), subcommand);
+pub fn go_command(subcommand: &str) -> Result<Command, HostError> {
+    let mut go = go_command_for(KubernetesSource::Prebuilt(&DEFAULT_PACKAGES), subcommand)?;
     if subcommand == "test" {
         // Its built-in subset of `go vet` would analyze all dependencies a second time.
         go.arg("-vet=off");
     }
-    go
+    Ok(go)
 }
 
-fn go_command_for(source: KubernetesSource, subcommand: &str) -> Command {
-    let mut go = Command::new("go");
+fn go_command_for(source: KubernetesSource, subcommand: &str) -> Result<Command, HostError> {
+    let mut go = command_with_go("go")?;
     go.current_dir(module_dir())
-        .env("CGO_ENABLED", "0")
-        .env("GOWORK", "off")
         // The compiler otherwise spends much of its time collecting garbage.
         .env("GOGC", "800")
         .env("GOMEMLIMIT", "2GiB")
@@ -79,7 +79,7 @@ fn go_command_for(source: KubernetesSource, subcommand: &str) -> Command {
             "-buildvcs=false",
             build_flag(source),
         ]);
-    go
+    Ok(go)
 }
 
 fn build_flag(source: KubernetesSource) -> &'static str {
@@ -98,7 +98,7 @@ fn build_binaries(
     built: &LocalKube,
     progress: &Progress,
 ) -> Result<(), HostError> {
-    check_go()?;
+    download_go_modules(go_command_for(source, "list")?, progress)?;
     let linker_flags = match source {
         KubernetesSource::Prebuilt(_) => {
             progress.step("compiling the local cluster's volume driver with Go (a few minutes the first time)");
@@ -107,25 +107,25 @@ fn build_binaries(
         KubernetesSource::Compiled => {
             let version = required_version("k8s.io/kubernetes")?;
             progress.step(&format!(
-                "compiling Kubernetes {version} with Go (10 to 25 minutes the first time; \
-                 with micromamba in PATH, prebuilt binaries are the default)"
+                "compiling Kubernetes {version} with Go (10 to 25 minutes the first time)"
             ));
             version_flags(&version)
         }
     };
-    download(source, progress)?;
     build(source, "./pause", &built.pause, "-s -w")?;
     build(source, ".", &built.localkube, &linker_flags)?;
     progress.step("compiled the local cluster's programs");
     Ok(())
 }
 
-/// Downloads the modules that the build needs. Unlike cargo and apt, Go does not retry.
-fn download(source: KubernetesSource, progress: &Progress) -> Result<(), HostError> {
+/// Uses a `go list` command to download what the packages under its directory and their tests
+/// import. Unlike cargo and apt, Go does not retry.
+pub fn download_go_modules(mut go_list: Command, progress: &Progress) -> Result<(), HostError> {
+    go_list.args(["-deps", "-test", "./..."]);
     let mut tries_left = 3;
     loop {
         tries_left -= 1;
-        match run(go_command_for(source, "list").args(["-deps", "./..."])) {
+        match run(&mut go_list) {
             Err(error) if tries_left > 0 => progress.step(&format!("retrying: {error}")),
             last => return last.map(drop),
         }
@@ -139,7 +139,7 @@ fn build(
     linker_flags: &str,
 ) -> Result<(), HostError> {
     let unfinished = to.with_extension("unfinished");
-    let mut go = go_command_for(source, "build");
+    let mut go = go_command_for(source, "build")?;
     go.args(["-ldflags", linker_flags, "-o"]);
     run(go.arg(&unfinished).arg(package))?;
     rename(&unfinished, to)
@@ -168,20 +168,6 @@ fn required_version(name: &str) -> Result<String, HostError> {
         .next()
         .unwrap_or_default()
         .to_owned())
-}
-
-pub(super) fn check_go() -> Result<(), HostError> {
-    // Run in the module: go itself compares its version with that in go.mod.
-    match run(go_command("list").arg("-m")) {
-        Ok(_) => Ok(()),
-        Err(error) => {
-            let required = required_version("go")?;
-            Err(HostError::Go {
-                required,
-                found: error.to_string(),
-            })
-        }
-    }
 }
 
 fn hash_sources(module: &Path) -> Result<String, HostError> {

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use super::run::search_path;
 use super::{HostError, cgroup, read, run, succeeds};
 
 /// Loading on demand is not enough: kube-proxy writes the sysctls of
@@ -30,16 +31,20 @@ pub fn prepare_kernel() -> Result<(), HostError> {
     }
     for module in MODULES {
         if !Path::new("/sys/module").join(module).exists() {
-            run(Command::new("modprobe").arg(module)).map_err(|source| {
-                HostError::KernelModule {
-                    module,
-                    source: Box::new(source),
-                }
+            run(&mut modprobe(module)).map_err(|source| HostError::KernelModule {
+                module,
+                source: Box::new(source),
             })?;
         }
     }
     // Not required, but kube-proxy loads it to look for old IPVS rules. Loading it
     // here keeps the set of sysctls the same before and after a cluster runs.
-    succeeds(Command::new("modprobe").arg("ip_vs"));
+    succeeds(&mut modprobe("ip_vs"));
     Ok(())
+}
+
+fn modprobe(module: &str) -> Command {
+    let mut command = Command::new("modprobe");
+    command.env("PATH", search_path()).arg(module);
+    command
 }

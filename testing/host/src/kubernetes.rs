@@ -1,6 +1,8 @@
 //! Selects where the local cluster's Kubernetes, etcd and CoreDNS come from.
 
-use super::{HostError, has_micromamba};
+use std::path::PathBuf;
+
+use super::{HostError, Progress, conda_environment, has_micromamba};
 
 /// The environment variable that selects the version.
 pub const KUBERNETES_VARIABLE: &str = "KATAZUKE_KUBERNETES";
@@ -20,6 +22,16 @@ const OLDEST_PACKAGES: [&str; 4] = [
     "etcd=3.4.16",
     "coredns=1.8.4",
 ];
+
+/// Installs the selected Kubernetes, etcd and CoreDNS from conda-forge, and returns the directory
+/// of their programs. Returns `None` if they are compiled instead.
+pub fn prebuilt_kubernetes(progress: &Progress) -> Result<Option<PathBuf>, HostError> {
+    let KubernetesSource::Prebuilt(packages) = KubernetesSource::detect()? else {
+        return Ok(None);
+    };
+    let prefix = conda_environment("kubernetes", packages, progress)?;
+    Ok(Some(prefix.join("bin")))
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum KubernetesSource {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::paths::lock;
-use super::run::is_installed;
+use super::run::{is_installed, search_path};
 use super::{
     HostError, Progress, build_if_missing, cache_folder, create_folder, remove_folder, rename, run,
 };
@@ -51,6 +51,7 @@ pub fn ensure_programs(programs: &[(&str, &str)], progress: &Progress) -> Result
     progress.step(&format!("installing {} with apt-get", packages.join(", ")));
     let mut install = Command::new("apt-get");
     install
+        .env("PATH", search_path())
         .env("DEBIAN_FRONTEND", "noninteractive")
         .args(["install", "--yes", "--quiet", "--no-install-recommends"])
         .args(["-o", "DPkg::Lock::Timeout=600"])
@@ -86,8 +87,11 @@ pub fn unpack_package(package: &str, progress: &Progress) -> Result<PathBuf, Hos
     Ok(folder)
 }
 
-/// Fails if [`ensure_packages`] would need root or apt-get and does not have it.
+/// Fails if [`ensure_packages`] would fail even for root.
 pub(super) fn check_packages() -> Result<(), HostError> {
+    if is_installed("apt-get") {
+        return Ok(());
+    }
     packages_to_install(&PROGRAMS).map(drop)
 }
 

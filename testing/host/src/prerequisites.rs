@@ -2,11 +2,14 @@
 
 use std::process::Command;
 
-use super::go::check_go;
+use super::go_toolchain::check_go;
 use super::kubernetes::KubernetesSource;
 use super::packages::check_packages;
 use super::run::is_installed;
-use super::{HostError, format_error_chain, has_micromamba, prepare_kernel, succeeds};
+use super::{
+    HostError, LocalKube, MICROMAMBA_INSTALLATION, format_error_chain, has_micromamba,
+    prepare_kernel, succeeds,
+};
 
 /// What a task needs of the machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +32,7 @@ pub fn check_prerequisites(needs: Needs) -> Result<(), HostError> {
         check_go(),
     ];
     match needs {
-        Needs::LocalCluster => {}
+        Needs::LocalCluster => warn_about_compiling_kubernetes()?,
         Needs::Mysql84 => checks.push(check_micromamba("the MySQL 8.4 image")),
         Needs::AllTests => checks.extend([check_micromamba("`cargo xtask test`"), check_python()]),
     }
@@ -46,6 +49,18 @@ pub fn check_prerequisites(needs: Needs) -> Result<(), HostError> {
 pub fn check_platform() -> Result<(), HostError> {
     if !cfg!(all(target_os = "linux", target_arch = "x86_64")) {
         return Err(HostError::UnsupportedPlatform);
+    }
+    Ok(())
+}
+
+fn warn_about_compiling_kubernetes() -> Result<(), HostError> {
+    let compiled = LocalKube::paths(KubernetesSource::Compiled)?;
+    if !has_micromamba() && !compiled.localkube.exists() {
+        eprintln!(
+            "warning: micromamba is not in PATH, so the first run compiles Kubernetes and takes \
+             10 to 25 minutes longer on two cores. To use prebuilt binaries instead, install \
+             micromamba: {MICROMAMBA_INSTALLATION}"
+        );
     }
     Ok(())
 }

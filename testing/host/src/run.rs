@@ -1,5 +1,6 @@
 //! Command and file helpers whose errors include the command line or path.
 
+use std::ffi::OsString;
 use std::io::Write;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
@@ -89,12 +90,23 @@ pub fn succeeds(command: &mut Command) -> bool {
     status.is_ok_and(|status| status.success())
 }
 
-/// Whether `program` is in `PATH` or is the path of an existing file.
+/// `PATH` with the directories of system programs, which Debian omits for users and after `su`.
+pub fn search_path() -> OsString {
+    let mut path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
+    for folder in ["/usr/sbin", "/sbin"] {
+        if !std::env::split_paths(&path).any(|listed| listed == Path::new(folder)) {
+            path.push(format!(":{folder}"));
+        }
+    }
+    path
+}
+
+/// Whether `program` is in the [`search_path`] or is the path of an existing file.
 pub(super) fn is_installed(program: &str) -> bool {
     if program.starts_with('/') {
         return Path::new(program).exists();
     }
-    succeeds(Command::new("sh").args(["-c", "command -v \"$1\"", "sh", program]))
+    std::env::split_paths(&search_path()).any(|folder| folder.join(program).is_file())
 }
 
 fn output_suffix(text: &str) -> String {

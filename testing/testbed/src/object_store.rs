@@ -9,7 +9,8 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use crate::cluster::{CLIENT_ADDRESS, Cluster};
-use crate::host::{HostError, Progress, conda_environment, read, run_with_stdin, start, write};
+use crate::host::{HostError, Progress, read, run_with_stdin, start, write};
+use crate::tools;
 
 /// The only bucket.
 pub const BUCKET: &str = "backups";
@@ -17,7 +18,6 @@ pub const BUCKET: &str = "backups";
 pub const ACCESS_KEY_ID: &str = "katazuke-test";
 pub const SECRET_ACCESS_KEY: &str = "katazuke-test-secret";
 
-const PACKAGE: &str = "seaweedfs=4.18";
 const S3_PORT: u16 = 8333;
 const READY_TIMEOUT_SECONDS: u64 = 90;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -35,7 +35,7 @@ pub enum ObjectStoreError {
 
 /// Installs SeaweedFS if necessary, and returns its executable.
 pub fn seaweedfs_program() -> Result<PathBuf, HostError> {
-    let prefix = conda_environment("seaweedfs", &[PACKAGE], &Progress::stderr())?;
+    let prefix = tools::SEAWEEDFS.install(&Progress::stderr())?;
     Ok(prefix.join("bin/weed"))
 }
 

@@ -14,7 +14,7 @@ const MACHINE_PATHS: [&str; 5] = [
 ];
 
 /// Hosts that URLs in tracked files may use.
-const HOSTS: [&str; 25] = [
+const HOSTS: [&str; 26] = [
     "127.0.0.1",
     "localhost",
     "0.0.0.0",
@@ -24,6 +24,7 @@ const HOSTS: [&str; 25] = [
     "www.rust-lang.org",
     "rustup.rs",
     "go.dev",
+    "mamba.readthedocs.io",
     "kubernetes.io",
     "json-schema.org",
     "json.schemastore.org",

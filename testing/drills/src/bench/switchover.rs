@@ -10,8 +10,9 @@ use manifests::names;
 use serde_json::json;
 use testbed::cluster::CLIENT_NAMESPACE;
 use testbed::harness::{MysqlClusterName, TestHarness, WaitOptions};
-use testbed::host::{HostError, ensure_programs, project_root, run};
+use testbed::host::{HostError, project_root, run};
 use testbed::terminal::Terminal;
+use testbed::tools;
 use testbed::workload::{RunArguments, WorkloadTarget, WriteHistory, Writer, wall_micros};
 
 use super::RUNS;
@@ -134,7 +135,7 @@ fn measure_under_load(
     target: &WorkloadTarget,
     terminal: &mut Terminal,
 ) -> Result<Vec<Range<u64>>, DemoError> {
-    ensure_programs(&[("sysbench", "sysbench")], &terminal.progress())?;
+    tools::SYSBENCH.install(&terminal.progress())?;
     for verb in ["cleanup", "prepare"] {
         run(&mut sysbench(play.harness, target, verb)?)?;
     }

@@ -3,8 +3,9 @@
 use api::{ARCHIVING, BACKED_UP, RESTORED, VERIFIED};
 use e2e::{ClusterFixture, Guide, test_bed};
 use serde_json::{Value, json};
-use testbed::host::{Progress, ensure_programs};
+use testbed::host::Progress;
 use testbed::object_store::{ACCESS_KEY_ID, BUCKET, ObjectStore, SECRET_ACCESS_KEY};
+use testbed::tools;
 
 use crate::users;
 
@@ -63,7 +64,7 @@ fn back_up(cluster: &ClusterFixture, replicas: u32, store: &Value) {
 
 /// Creates the Secret with the first key. Returns the guide and a store that uses the Secret.
 fn create_key(cluster: &ClusterFixture) -> (Guide, Value) {
-    ensure_programs(&[("age-keygen", "age")], &Progress::stderr()).unwrap();
+    tools::AGE.install(&Progress::stderr()).unwrap();
     let guide = Guide::new(ENCRYPTION_GUIDE, cluster);
     guide.run_block("age-keygen -o key-1.txt");
     let mut store = store();

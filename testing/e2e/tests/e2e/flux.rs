@@ -6,12 +6,13 @@ use std::process::Command;
 use e2e::{ClusterFixture, Helm, chart_directory, mysql_image, require_fresh_cluster, test_bed};
 use serde_json::json;
 use testbed::host::{run, run_with_stdin};
+use testbed::tools;
 
 #[test]
 fn flux_waits_for_health_and_finds_no_drift() {
     let folder = tempfile::tempdir().unwrap();
     let program = folder.path().join("flux-apply");
-    run(e2e::go_command("flux-apply", "build")
+    run(e2e::go_command(tools::FLUX_APPLY, "build")
         .arg("-o")
         .arg(&program))
     .unwrap();

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use e2e::{Helm, chart_directory, conda_program, standalone_kubectl};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use testbed::host::{HostError, project_root, read, run, run_with_stdin, write};
+use testbed::host::{HostError, Progress, project_root, read, run, run_with_stdin, write};
 use testbed::image::KATAZUKE;
+use testbed::tools::{self, Tool};
 
 /// Objects by `kind/name`.
 type Objects = BTreeMap<String, Value>;
@@ -336,7 +337,7 @@ fn a_kustomize_overlay_changes_every_use_of_the_image() {
 
 #[test]
 fn dependencies_have_allowed_licenses_and_sources() {
-    let mut deny = conda_program("cargo-deny", "cargo-deny=0.19.0");
+    let mut deny = conda_program("cargo-deny", tools::CARGO_DENY);
     run(deny
         .current_dir(project_root())
         .args(["--locked", "check", "licenses", "sources"]))
@@ -347,26 +348,26 @@ fn dependencies_have_allowed_licenses_and_sources() {
 fn workflows_pass_actionlint() {
     let workflows = project_root().join(".github/workflows").read_dir().unwrap();
     let files = workflows.map(|entry| entry.unwrap().path());
-    run(conda_program("actionlint", "actionlint=1.7.12").args(files)).unwrap();
+    run(conda_program("actionlint", tools::ACTIONLINT).args(files)).unwrap();
 }
 
 #[test]
 fn the_argo_cd_health_checks_pass_their_tests() {
     // Go's test cache does not track the files that the tests read outside the module.
-    let mut go = e2e::go_command("argo-sync", "test");
-    run(go.args(["-count=1", "./luahealth"])).unwrap();
+    let mut go = e2e::go_command(tools::ARGO_HEALTH_CHECKS, "test");
+    run(go.arg("-count=1")).unwrap();
 }
 
 #[test]
 fn the_dashboard_assets_pass_the_linter_and_the_type_checker() {
-    let tool = |package, name| {
-        let modules = testbed::host::node_modules(package, &testbed::host::Progress::stderr());
+    let tool = |package: Tool, name| {
+        let modules = package.install(&Progress::stderr());
         let mut command = std::process::Command::new(modules.unwrap().join(".bin").join(name));
         command.current_dir(project_root().join("crates/kubectl-katazuke/src/dashboard/assets"));
         command
     };
     let lint = "check --indent-style=space --error-on-warnings .";
-    run(tool("@biomejs/biome@2.6.11", "biome").args(lint.split(' '))).unwrap();
+    run(tool(tools::BIOME, "biome").args(lint.split(' '))).unwrap();
     let check = "--noEmit --strict --checkJs --target es2022 --moduleDetection force page.js";
-    run(tool("typescript@5.9.3", "tsc").args(check.split(' '))).unwrap();
+    run(tool(tools::TYPESCRIPT, "tsc").args(check.split(' '))).unwrap();
 }

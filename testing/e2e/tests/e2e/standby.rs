@@ -9,6 +9,7 @@ use testbed::cluster::CLIENT_NAMESPACE;
 use testbed::harness::StatusSnapshot;
 use testbed::host::{project_root, run};
 use testbed::image::MYSQL_8_4;
+use testbed::tools;
 use testbed::workload::{AppCredentials, RunArguments, WorkloadTarget, Writer};
 
 const MOCO_GUIDE: &str = include_str!("../../../../docs/guide/moco.md");
@@ -160,7 +161,7 @@ fn complete_migration(
 #[test]
 fn moves_8_4_in_by_clone() {
     let standby = ClusterFixture::namespace_only("move-by-clone");
-    let source = StandaloneServer::start("8.4.2", &standby);
+    let source = StandaloneServer::start(tools::MYSQL_8_4, &standby);
     source.sql("INSTALL PLUGIN clone SONAME 'mysql_clone.so'");
     // Without the privileges for a dump, only a clone can succeed.
     source.sql(&create_account(", BACKUP_ADMIN"));
@@ -184,7 +185,7 @@ fn moves_8_4_in_by_clone() {
 #[test]
 fn moves_8_0_in_by_logical_copy_after_listing_all_obstacles() {
     let standby = ClusterFixture::namespace_only("move-by-dump");
-    let source = StandaloneServer::start("8.0", &standby);
+    let source = StandaloneServer::start(tools::MYSQL_8_0, &standby);
     source.sql(&create_account(""));
     source.sql(
         "CREATE DATABASE old; CREATE TABLE old.log (id SERIAL) ENGINE=MyISAM;
@@ -221,7 +222,7 @@ fn moves_8_0_in_by_logical_copy_after_listing_all_obstacles() {
 #[test]
 fn moves_a_server_configured_like_moco_in_with_the_guides_settings() {
     let standby = ClusterFixture::namespace_only("move-from-moco");
-    let source = StandaloneServer::start("8.4.2", &standby);
+    let source = StandaloneServer::start(tools::MYSQL_8_4, &standby);
     source.sql(
         "INSTALL PLUGIN rpl_semi_sync_master SONAME 'semisync_master.so';
          INSTALL PLUGIN rpl_semi_sync_slave SONAME 'semisync_slave.so';

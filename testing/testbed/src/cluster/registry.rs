@@ -7,7 +7,8 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::json;
 
-use crate::host::{HostError, Progress, conda_environment, read, start, unpack_package, write};
+use crate::host::{HostError, Progress, read, start, write};
+use crate::tools;
 
 use super::node::REGISTRIES;
 use super::{CLIENT_ADDRESS, Cluster};
@@ -25,8 +26,7 @@ impl Registry {
 
     /// Starts a registry that keeps its files in `folder`. Does not wait until it listens.
     pub fn start(cluster: &Cluster, folder: &Path) -> Result<Self, HostError> {
-        // Installing the package would start a registry on the host's network.
-        let package = unpack_package("docker-registry", &Progress::stderr())?;
+        let package = tools::REGISTRY.install(&Progress::stderr())?;
         let address = Self::ADDRESS;
         for node in &cluster.numbers {
             let hosts = format!("{REGISTRIES}/{address}/hosts.toml");
@@ -69,7 +69,7 @@ impl Registry {
     /// A command that runs skopeo on the client host, with a home directory of its own. All of its
     /// settings are arguments, so that a shell can repeat it.
     pub fn skopeo(&self) -> Result<Command, HostError> {
-        let prefix = conda_environment("skopeo", &["skopeo=1.22"], &Progress::stderr())?;
+        let prefix = tools::SKOPEO.install(&Progress::stderr())?;
         let config = self.folder.join(".config/containers");
         let policy = json!({"default": [{"type": "insecureAcceptAnything"}]});
         write(&config.join("policy.json"), policy.to_string())?;

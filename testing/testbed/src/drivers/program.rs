@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::host::{
-    GO_UNOPTIMIZED, HostError, Progress, build_if_missing, cache_folder, ensure_programs,
-    hash_inputs, project_root, python_environment, read, run, write,
+    GO_UNOPTIMIZED, HostError, Progress, build_if_missing, cache_folder, command_with_go,
+    ensure_programs, hash_inputs, project_root, read, run, write,
 };
+use crate::tools;
 
 /// A MySQL driver with its usual connection pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,9 +45,8 @@ impl Driver {
             Self::Go => {
                 let files = ["go.mod", "go.sum", "main.go"];
                 // With the volume driver's flags, Go reuses its compiled standard library.
-                let script = format!(
-                    "CGO_ENABLED=0 GOWORK=off go build -trimpath -buildvcs=false '{GO_UNOPTIMIZED}' -o client"
-                );
+                let script =
+                    format!("go build -trimpath -buildvcs=false '{GO_UNOPTIMIZED}' -o client");
                 vec![self.build(&files, &script, progress)?.join("client").into()]
             }
             Self::Java => {
@@ -74,12 +74,12 @@ impl Driver {
                 vec!["node".into(), folder.join("client.js").into()]
             }
             Self::Django => {
-                let environment = python_environment(&source("requirements.txt"), progress)?;
+                let environment = tools::PYTHON_CLIENTS.install(progress)?;
                 let python = environment.join("bin/python");
                 vec![python.into(), source("django_writer.py").into()]
             }
             Self::Sysbench => {
-                ensure_programs(&[("sysbench", "sysbench")], progress)?;
+                tools::SYSBENCH.install(progress)?;
                 vec!["sysbench".into(), source("sysbench_writer.lua").into()]
             }
         })
@@ -103,7 +103,12 @@ impl Driver {
             for (file, text) in files.iter().zip(&texts) {
                 write(&folder.join(file), text)?;
             }
-            run(Command::new("sh").current_dir(&folder).args(["-c", script]))?;
+            let mut shell = if self == Self::Go {
+                command_with_go("sh")?
+            } else {
+                Command::new("sh")
+            };
+            run(shell.current_dir(&folder).args(["-c", script]))?;
             write(&marker, "")
         })?;
         Ok(folder)

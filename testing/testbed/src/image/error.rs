@@ -15,10 +15,14 @@ pub enum ImageError {
         path: PathBuf,
         source: std::io::Error,
     },
-    #[error("building the image {image} needs root; run the command with sudo")]
+    #[error(
+        "building the image {image} needs root; {}",
+        crate::host::advice_to_run_as_root()
+    )]
     NotRoot { image: &'static str },
     #[error(
-        "cannot build the MySQL image: Debian sid has no mysql-server-core 8.4 or newer; install micromamba to use conda-forge's MySQL instead"
+        "cannot build the MySQL image: Debian sid has no mysql-server-core 8.4 or newer; install micromamba ({}) to use conda-forge's MySQL instead",
+        crate::host::MICROMAMBA_INSTALLATION
     )]
     NoMysqlPackage,
     #[error(

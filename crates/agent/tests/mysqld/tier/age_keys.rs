@@ -2,7 +2,8 @@
 
 use std::{fs, path::PathBuf, process::Command};
 
-use testbed::host::{Progress, ensure_programs, run};
+use testbed::host::{Progress, run};
+use testbed::tools;
 use tokio::task::block_in_place;
 
 use super::backup::Backups;
@@ -16,8 +17,9 @@ pub struct AgeKey {
 impl Backups {
     /// Installs `age` and `zstd` if they are missing.
     pub fn generate_key(&self, name: &str) -> AgeKey {
-        let programs = [("age-keygen", "age"), ("zstd", "zstd")];
-        block_in_place(|| ensure_programs(&programs, &Progress::stderr())).unwrap();
+        for tool in [tools::AGE, tools::ZSTD] {
+            block_in_place(|| tool.install(&Progress::stderr())).unwrap();
+        }
         let file = self.path(name);
         run(Command::new("age-keygen").arg("-o").arg(&file)).unwrap();
         let public = run(Command::new("age-keygen").arg("-y").arg(&file)).unwrap();

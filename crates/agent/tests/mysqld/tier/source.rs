@@ -8,7 +8,8 @@ use std::{
 
 use mysql_async::{Conn, OptsBuilder, prelude::Queryable};
 use tempfile::TempDir;
-use testbed::host::{Progress, conda_environment};
+use testbed::host::Progress;
+use testbed::tools;
 use wire::source::{SeedMethod, SourceConfig, SourceTls};
 
 use super::backup::wait_until;
@@ -78,8 +79,7 @@ impl Source {
     pub fn initialize(release: Release, options: &[&str]) -> Self {
         let directory = tempfile::Builder::new().prefix("kz").tempdir().unwrap();
         let program = if release == Release::Mysql80 {
-            let packages = ["mysql-server=8.0", "mysql-client=8.0"];
-            let prefix = conda_environment("standalone", &packages, &Progress::stderr());
+            let prefix = tools::MYSQL_8_0.install(&Progress::stderr());
             prefix.unwrap().join("bin/mysqld")
         } else {
             write_mysqld_wrapper_for(release.root_variable(), directory.path(), User::Root)

@@ -16,6 +16,7 @@ use nix::{
 };
 use sha2::{Digest, Sha256};
 use tempfile::TempDir;
+use testbed::{host::Progress, object_store::seaweedfs_program, tools};
 
 use super::{backup::wait_until, instance::free_port};
 
@@ -42,11 +43,6 @@ pub struct ObjectStore {
     endpoint: String,
     /// The file in the Secret that holds the secret key.
     pub key_file: &'static str,
-}
-
-fn program(variable: &str) -> String {
-    let hint = "`cargo xtask test --full --tier mysqld` sets it";
-    std::env::var(variable).unwrap_or_else(|_| panic!("{variable} is not set; {hint}"))
 }
 
 fn spawn(command: &mut Command, directory: &Path) -> Child {
@@ -85,7 +81,7 @@ impl ObjectStore {
             ("AWS_SECRET_ACCESS_KEY", "test-key"),
         ];
         write_secret(directory.path(), keys);
-        let mut command = Command::new(program("KATAZUKE_SEAWEEDFS"));
+        let mut command = Command::new(seaweedfs_program().unwrap());
         command.args(["server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1"]);
         command.args(["-master.telemetry=false", "-master.volumeSizeLimitMB=1024"]);
         command.args([
@@ -125,8 +121,8 @@ impl ObjectStore {
             ("AZURE_STORAGE_ACCOUNT_KEY", AZURE_KEY),
         ];
         write_secret(directory.path(), keys);
-        let modules = program("KATAZUKE_NODE_MODULES");
-        let mut command = Command::new(format!("{modules}/.bin/azurite-blob"));
+        let modules = tools::AZURITE.install(&Progress::stderr()).unwrap();
+        let mut command = Command::new(modules.join(".bin/azurite-blob"));
         command.env("AZURITE_ACCOUNTS", format!("test:{AZURE_KEY}"));
         command.args([
             "--blobHost=127.0.0.1",

@@ -9,9 +9,10 @@ use std::process::Command;
 use api::PrimaryChangeStatus;
 use clap::value_parser;
 use testbed::harness::{AgentPasswordWatcher, HarnessError, StatusSnapshot, WaitOptions};
-use testbed::host::{ensure_programs, run};
+use testbed::host::run;
 use testbed::image::BuildProfile;
 use testbed::terminal::Terminal;
+use testbed::tools;
 use testbed::workload::WriteHistory;
 
 use super::floor::FloorAccount;
@@ -85,7 +86,7 @@ impl Usage {
 /// and leaves the cluster running.
 pub fn bench_in_use(options: &InUseOptions) -> Result<(), DemoError> {
     let terminal = &mut Terminal::new();
-    ensure_programs(&[("sysbench", "sysbench")], &terminal.progress())?;
+    tools::SYSBENCH.install(&terminal.progress())?;
     let build = if options.debug {
         BuildProfile::Debug
     } else {

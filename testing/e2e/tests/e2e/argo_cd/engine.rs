@@ -7,6 +7,7 @@ use std::process::Command;
 use e2e::{BackgroundClient, ClusterFixture, go_command, test_bed};
 use serde_json::{Value, json};
 use testbed::host::{project_root, run};
+use testbed::tools;
 
 pub(super) fn health_checks() -> PathBuf {
     project_root().join("examples/argo-cd/argocd-cm.yaml")
@@ -25,7 +26,7 @@ pub(super) struct Engine {
 impl Engine {
     pub(super) fn build() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let mut go = go_command("argo-sync", "build");
+        let mut go = go_command(tools::ARGO_SYNC, "build");
         // Optimization would take minutes.
         go.args(["-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w", "-o"]);
         run(go.arg(folder.path())).unwrap();

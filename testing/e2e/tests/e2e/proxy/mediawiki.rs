@@ -2,26 +2,18 @@
 //! locks, and uses a second connection while the first has a transaction.
 
 use e2e::BackgroundClient;
-use testbed::host::{Progress, ensure_programs, unpack_package, write};
+use testbed::host::{Progress, write};
+use testbed::tools;
 
 use super::{CLOSED, Load, OnError, ProxiedCluster, json, test_bed};
 
 const SWITCHOVERS: u32 = 10;
-const PHP: [(&str, &str); 5] = [
-    ("php", "php-cli"),
-    ("/usr/share/doc/php-intl", "php-intl"),
-    ("/usr/share/doc/php-mbstring", "php-mbstring"),
-    ("/usr/share/doc/php-mysql", "php-mysql"),
-    ("/usr/share/doc/php-xml", "php-xml"),
-];
 
 #[test]
 fn is_installed_and_edited_during_switchovers() {
     let progress = Progress::stderr();
-    ensure_programs(&PHP, &progress).unwrap();
-    // Installing the packages would start a web server.
-    let packages = ["mediawiki", "mediawiki-classes"];
-    let packages = packages.map(|name| unpack_package(name, &progress).unwrap());
+    tools::PHP.install(&progress).unwrap();
+    let packages = tools::MEDIAWIKI.map(|package| package.install(&progress).unwrap());
     let proxied = ProxiedCluster::create("proxy-wiki", &json!({"replicas": 3, "proxy": {}}), &[]);
     let cluster = &proxied.cluster;
     let mut load = Load::start(cluster, &[], OnError::Fail);

@@ -13,9 +13,10 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use testbed::drivers::{CREATE_TABLE, Driver, DriverClient, Tally};
 use testbed::harness::{StatusSnapshot, pod_address};
-use testbed::host::{Progress, ensure_programs, read, run, write};
+use testbed::host::{Progress, command_with_go, read, run, write};
 use testbed::image::{BuildProfile, MYSQL, MYSQL_8_4, MysqlImage, binary_dir};
 use testbed::terminal::Terminal;
+use testbed::tools;
 
 const SWITCHOVERS_VARIABLE: &str = "KATAZUKE_SWITCHOVERS";
 /// The operator refuses a switchover while the replicas lag, as on a busy machine.
@@ -29,9 +30,9 @@ const CLOSED: &str = "katazuke_proxy_sessions_closed_total";
 /// The builds of the Java and Node.js clients run their linters, and `real_clients` runs Python's.
 #[test]
 fn go_and_lua_clients_pass_their_linters() {
-    ensure_programs(&[("luacheck", "lua-check")], &Progress::stderr()).unwrap();
-    let script = "luacheck *.lua && cd go && gofmt -d . && CGO_ENABLED=0 go vet";
-    let mut shell = Command::new("sh");
+    tools::LUACHECK.install(&Progress::stderr()).unwrap();
+    let script = "luacheck *.lua && cd go && gofmt -d . && go vet";
+    let mut shell = command_with_go("sh").unwrap();
     run(shell.current_dir(scripts_directory()).args(["-c", script])).unwrap();
 }
 

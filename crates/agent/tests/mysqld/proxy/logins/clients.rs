@@ -3,7 +3,8 @@
 use std::process::Command;
 
 use mysql_async::prelude::Queryable;
-use testbed::host::{Progress, ensure_programs};
+use testbed::host::Progress;
+use testbed::tools;
 use tokio::task::block_in_place;
 
 use crate::proxy::{Transport::Plaintext, administer, connect_driver, start_cluster};
@@ -31,11 +32,7 @@ fn run_mysql(proxy: &Proxy, options: &[&str]) -> String {
 
 /// Returns the output of `script`, or the message of its exception.
 pub(super) fn run_php(proxy: &Proxy, script: &str) -> String {
-    let programs = [
-        ("php", "php-cli"),
-        ("/var/lib/dpkg/info/php-mysql.md5sums", "php-mysql"),
-    ];
-    block_in_place(|| ensure_programs(&programs, &Progress::stderr())).unwrap();
+    block_in_place(|| tools::PHP.install(&Progress::stderr())).unwrap();
     let script = format!(
         "$host = '127.0.0.1:{}'; try {{ {script}; }} catch (Exception $e) {{ echo $e->getMessage(); }}",
         proxy.port

@@ -8,7 +8,8 @@ use futures::TryStreamExt;
 use mysql_async::binlog::events::EventData;
 use mysql_async::{BinlogStreamRequest, GnoInterval, Row, Sid, prelude::Queryable};
 use serde_json::{Value, json};
-use testbed::host::{self, Progress, ensure_programs, unpack_package};
+use testbed::host::{self, Progress};
+use testbed::tools::{self, Tool};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::task::block_in_place;
@@ -57,8 +58,8 @@ async fn start(name: &str) -> Cluster {
     cluster
 }
 
-fn unpack(package: &str) -> PathBuf {
-    block_in_place(|| unpack_package(package, &Progress::stderr())).unwrap()
+fn install(tool: Tool) -> PathBuf {
+    block_in_place(|| tool.install(&Progress::stderr())).unwrap()
 }
 
 /// The guide's command for `program`, and the option file that it names.
@@ -101,7 +102,7 @@ async fn scrape(port: u16) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn mysqld_exporter_scrapes_the_primary_and_a_replica() {
     let program = "prometheus-mysqld-exporter";
-    let root = unpack(program);
+    let root = install(tools::MYSQLD_EXPORTER);
     let cluster = start("exporter").await;
     for instance in &cluster.instances {
         let port = free_port();
@@ -122,12 +123,10 @@ async fn mysqld_exporter_scrapes_the_primary_and_a_replica() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pt_online_schema_change_keeps_concurrent_writes() {
-    let library = "/usr/lib/x86_64-linux-gnu/libmariadb.so.3";
-    let programs = [(library, "libmariadb3"), ("prove", "perl")];
-    block_in_place(|| ensure_programs(&programs, &Progress::stderr())).unwrap();
-    let root = unpack("percona-toolkit");
-    let modules = ["libdbi-perl", "libdbd-mysql-perl"].map(|package| {
-        let versions = std::fs::read_dir(unpack(package).join("usr/lib/x86_64-linux-gnu/perl5"));
+    install(tools::PERL);
+    let root = install(tools::PERCONA_TOOLKIT);
+    let modules = tools::PERL_MODULES.map(|package| {
+        let versions = std::fs::read_dir(install(package).join("usr/lib/x86_64-linux-gnu/perl5"));
         versions.unwrap().next().unwrap().unwrap().path()
     });
     let cluster = start("schema_change").await;
