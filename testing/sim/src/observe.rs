@@ -4,7 +4,8 @@
 use katazuke_core::conditions;
 use katazuke_core::observed::{
     Agent, DeferredChanges, Instance, ObservationFailure, Observed, OperatingMode,
-    Pod as ObservedPod, Pvc, RebuildPolicy, ScaleDownPolicy, Seen, Spec,
+    Pod as ObservedPod, Pvc, RebuildPolicy, RetentionMark, RetentionReason, ScaleDownPolicy, Seen,
+    Spec, UnusedPvc,
 };
 use katazuke_core::record::{Ordinal, Record};
 use katazuke_core::storage::replacement::Replacement;
@@ -30,6 +31,15 @@ impl Simulation {
         ordinals.extend(self.operators[operator].pods.keys());
         ordinals.extend(record.primary_ordinal());
         ordinals.extend(record.ackers.iter().map(|acker| acker.ordinal));
+        let retained_pvcs = self
+            .api
+            .claims
+            .iter()
+            .filter(|(ordinal, generation)| {
+                !ordinals.contains(ordinal) && *generation == record.generation(*ordinal)
+            })
+            .map(|(ordinal, generation)| retained_pvc(*ordinal, *generation))
+            .collect();
         let instances = ordinals
             .into_iter()
             .map(|ordinal| (ordinal, self.observe_instance(operator, ordinal, &record)))
@@ -55,7 +65,7 @@ impl Simulation {
             deferred: DeferredChanges::default(),
             record,
             instances,
-            unused_pvcs: Seen::Present(Vec::new()),
+            unused_pvcs: Seen::Present(retained_pvcs),
             request: self.api.request.clone(),
             invalid_request: None,
             unknown_annotations: Vec::new(),
@@ -156,6 +166,20 @@ impl Simulation {
                 ..cached.agent.clone()
             }),
         }
+    }
+}
+
+/// A PVC that a scale-down retained. Replaced PVCs are not modeled, because they never return.
+fn retained_pvc(ordinal: Ordinal, generation: u32) -> UnusedPvc {
+    UnusedPvc {
+        ordinal,
+        generation,
+        uid: format!("c{ordinal}-{generation}"),
+        retention: Some(RetentionMark {
+            since: "the scale-down".to_owned(),
+            age_seconds: None,
+            reason: RetentionReason::Other(String::new()),
+        }),
     }
 }
 

@@ -343,3 +343,41 @@ fn is_explained_by_faults(world: &Simulation, situation: Situation) -> bool {
         | Situation::Healthy => false,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use katazuke_core::record::Ordinal;
+
+    use super::*;
+    use crate::event::Event;
+    use crate::faults::{Direction, Fault};
+
+    #[test]
+    fn former_primary_is_rolled_back_after_scaling_down_and_up() {
+        let config = ClusterConfig {
+            replicas: 3,
+            acknowledge: DurabilityLevel::Received,
+            when_short: ReplicaShortagePolicy::Block,
+            reads: ReadPolicy::Available,
+        };
+        let seed = 1;
+        let mut world = Simulation::new(seed, config, false);
+        assert!(bootstrap(&mut world));
+        let fault_phase_ms = 91_000;
+        world.faults_until = world.now + fault_phase_ms;
+        let last = Some(Ordinal(2));
+        for (at, fault) in [
+            (0, Fault::Switchover(last)),
+            (20_000, Fault::Isolate(last, Direction::Both, 20_000)),
+            (21_000, Fault::KillMysqld(last)),
+            (35_000, Fault::Scale(2)),
+            (90_000, Fault::Scale(3)),
+        ] {
+            world.schedule(at, Event::Fault(fault));
+        }
+        let outcome = run_faults_and_recovery(&mut world, seed, fault_phase_ms);
+        assert_eq!(outcome.end, RunVerdict::Healthy);
+        assert_eq!(outcome.tally.get("discard approvals"), 0);
+        assert_eq!(outcome.tally.get("rejoined by binlog truncation"), 1);
+    }
+}

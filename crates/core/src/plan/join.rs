@@ -388,22 +388,3 @@ pub(super) fn admit_replica(observed: &Classified<'_>) -> Option<Record> {
     next.ackers.sort();
     Some(next)
 }
-
-/// Clears the `deposed` entries once every replica is a healthy member, since none can then return
-/// with errant transactions. This includes surplus instances, which a scale-up may bring back.
-pub(super) fn clear_former_primaries(observed: &Classified<'_>) -> Option<Record> {
-    let record = &observed.record;
-    if record.deposed.is_empty() || record.transition.is_some() {
-        return None;
-    }
-    let all_verified = observed
-        .instances
-        .keys()
-        .copied()
-        .filter(|ordinal| Some(*ordinal) != record.primary_ordinal())
-        .all(|ordinal| *observed.replica_state(ordinal) == ReplicaState::Acker);
-    all_verified.then(|| Record {
-        deposed: Vec::new(),
-        ..record.next()
-    })
-}

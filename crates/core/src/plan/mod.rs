@@ -9,6 +9,7 @@ mod durability;
 mod empty_transactions;
 mod failover;
 mod forced_promotion;
+mod former_primaries;
 mod join;
 mod pods;
 pub mod preview;
@@ -183,7 +184,7 @@ fn plan_running_primary(observed: &Classified<'_>) -> PlanBuilder {
             .or_else(|| scale_down::preserve_not_strict_marks(observed))
             .or_else(|| volumes::schedule_deletion(observed))
             .or_else(|| volumes::prune_pending_deletions(observed))
-            .or_else(|| join::clear_former_primaries(observed))
+            .or_else(|| former_primaries::close_entries(observed))
             .or_else(|| join::record_approved_rebuild(observed))
             .or_else(|| approval::record_completed_discard(observed))
             .or_else(|| observed.record_with_new_volume(to_repair?))
