@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::DrillError;
+use super::catalog::WriteRate;
 use super::context::DrillContext;
 use super::expected_signals::ExpectedSignals;
 use super::recorder::{
@@ -14,7 +15,6 @@ use super::recorder::{
 use super::run::start_writer;
 use testbed::harness::{LogScan, MysqlClusterName, StatusSnapshot, TestHarness};
 use testbed::host::{project_root, write};
-use testbed::terminal::Terminal;
 use testbed::workload::{WriteHistory, primary_terms, wall_micros, write_gap};
 
 /// How long the operator must make no API writes.
@@ -68,21 +68,13 @@ pub(super) fn verify_drill(
         healthy_seconds,
         history,
         stopped_micros,
+        accepted_losses,
     } = settled?;
     let heard = heard?;
     let changes = last.epoch().saturating_sub(context.initial.epoch());
     let began = context.began_micros;
-    let DrillContext {
-        harness,
-        name,
-        terminal,
-        loss_accepted,
-        ..
-    } = context;
     verify_single_primary(&history, changes)?;
-    let accepted_losses =
-        verify_writes(harness, &name, (table, &history), loss_accepted, terminal)?;
-    let signals = verify_signals(harness, table, (&heard, expected_signals), &history)?;
+    let signals = verify_signals(context.harness, table, (&heard, expected_signals), &history)?;
     Ok(DrillMeasurement {
         gap_milliseconds: write_gap(&history, began, stopped_micros).map(|gap| gap.milliseconds()),
         healthy_seconds,
@@ -100,9 +92,11 @@ struct Recovery {
     history: WriteHistory,
     /// When the drill's writer stopped.
     stopped_micros: u64,
+    accepted_losses: usize,
 }
 
-/// Checks that the cluster becomes Healthy, Ready and idle, with all PVCs and no logged errors.
+/// Checks that the cluster becomes Healthy, Ready and idle, with all writes, all PVCs and no logged
+/// errors.
 fn verify_recovery(
     context: &mut DrillContext<'_>,
     table: &str,
@@ -125,6 +119,7 @@ fn verify_recovery(
     // minutes to apply the backlog of the fault.
     let stopped_micros = wall_micros();
     let history = context.writer.stop_in_place()?;
+    let accepted_losses = verify_writes(context, table, &history)?;
     verify_idle(context, table)?;
     let now = context.pvcs()?;
     let gone: Vec<String> = claims
@@ -142,6 +137,7 @@ fn verify_recovery(
             healthy_seconds,
             history,
             stopped_micros,
+            accepted_losses,
         })
     } else {
         Err(DrillError::LogErrors(
@@ -201,19 +197,18 @@ fn verify_single_primary(history: &WriteHistory, changes: u64) -> Result<(), Dri
     }
 }
 
-/// Fails on unexpected rows, and on lost writes unless the loss was approved. Returns the number of
-/// lost writes.
+/// Waits until the replicas have applied their backlog. Fails on unexpected rows, and on lost writes
+/// unless the loss was approved. Returns the number of lost writes.
 fn verify_writes(
-    harness: &TestHarness,
-    name: &MysqlClusterName,
-    (table, history): (&str, &WriteHistory),
-    loss_accepted: bool,
-    terminal: &mut Terminal,
+    context: &mut DrillContext<'_>,
+    table: &str,
+    history: &WriteHistory,
 ) -> Result<usize, DrillError> {
-    let verdict = harness
-        .check_consistency(name, table, history, terminal)?
+    let verdict = context
+        .harness
+        .check_consistency(&context.name, table, history, context.terminal)?
         .verdict;
-    if verdict.is_consistent() || (loss_accepted && verdict.unexpected.is_empty()) {
+    if verdict.is_consistent() || (context.loss_accepted && verdict.unexpected.is_empty()) {
         Ok(verdict.lost.len())
     } else {
         Err(DrillError::VerificationFailed(Box::new(verdict)))
@@ -221,12 +216,18 @@ fn verify_writes(
 }
 
 /// Checks that the audit log shows no operator writes, except events, while a client writes.
+/// The replicas must have caught up, because a requested comparison does not wait long for them.
 fn verify_idle(context: &mut DrillContext<'_>, table: &str) -> Result<(), DrillError> {
-    // A requested comparison does not wait long for a replica that lags.
-    context.wait_for_status("status.disruption to be absent", |it| !it.holds_evictions())?;
+    // The status can still report the lag, and the comparison would then be skipped.
+    context.wait_until_healthy()?;
     context.harness.compare_instances(&context.name)?;
     context.wait_for_status("pending work to end", |it| !it.has_pending_work())?;
-    context.writer = start_writer(context.harness, &format!("{table}_idle"), 1)?;
+    context.writer = start_writer(
+        context.harness,
+        &format!("{table}_idle"),
+        1,
+        WriteRate::Fast,
+    )?;
     context.wait_for_writes()?;
     // What a change of health still has to write (status, labels of claims).
     context.hold_fault(IDLE_PERIOD);

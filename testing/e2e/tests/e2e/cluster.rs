@@ -207,6 +207,7 @@ fn scaling_down_with_policy_delete_removes_only_unused_pvcs() {
     let spec = |replicas: u32| json!({"replicas": replicas, "deletion": {"onScaleDown": "Delete"}});
     let cluster = ClusterFixture::create("scale-delete", &spec(3));
     cluster.wait_until_healthy();
+    // Both switchovers wait without a time limit until their target lags by at most 1 s.
     let writer = cluster.throttled_writer(4, 80);
     switch_over(&cluster, 2);
     scale(&cluster, &spec(1), 1);
