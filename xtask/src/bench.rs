@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, value_parser};
+use runner::process::{StepError, cargo, run_with_timeout, with_mysqld};
 use testbed::host::{
     HostError, Progress, build_if_missing, cache_folder, ensure_packages, ensure_programs,
     project_root, remove_folder, rename,
 };
-use testbed::image::{BuildProfile, MysqlImage, Release, binary_dir, extract_debian_packages};
-
-use crate::process::{StepError, cargo, run_with_timeout, with_mysqld, with_seaweedfs};
+use testbed::image::{BuildProfile, Release, binary_dir, extract_debian_packages};
+use testbed::tools;
 
 /// The options of `cargo xtask bench backup`.
 #[derive(Debug, Args)]
@@ -51,13 +51,13 @@ enum ProxyPart {
 /// `cargo xtask bench backup`: compares backups and restores with MySQL's own tools.
 pub fn measure_backup(options: &BackupOptions) -> Result<(), StepError> {
     let mut command = with_release_binary("backup")?;
-    with_seaweedfs(&mut command)?.arg(format!("--megabytes={}", options.megabytes));
+    command.arg(format!("--megabytes={}", options.megabytes));
     command.args(options.encryption.then_some("--encryption"));
-    run_with_timeout(with_mysqld(&mut command, MysqlImage::default())?, 120)
+    run_with_timeout(with_mysqld(&mut command, "9.7")?, 120)
 }
 
 /// `cargo xtask bench migrate`: compares the logical copy with an earlier release's and mydumper.
-pub fn measure_migration(megabytes: u64) -> Result<(), StepError> {
+pub fn measure_migration(megabytes: u64) -> Result<(), Box<dyn std::error::Error>> {
     let mut command = cargo("bench --profile dev --workspace --bench migrate -- --megabytes");
     command.arg(megabytes.to_string());
     let current = binary_dir(BuildProfile::Release).join("katazuke");
@@ -66,7 +66,7 @@ pub fn measure_migration(megabytes: u64) -> Result<(), StepError> {
         .arg("--earlier")
         .arg(Release::WITH_BACKUPS.program()?);
     run_with_timeout(&mut cargo("build --release --workspace --bin katazuke"), 30)?;
-    run_with_timeout(with_mysqld(&mut command, MysqlImage::V8_4)?, 120)
+    Ok(run_with_timeout(with_mysqld(&mut command, "8.4")?, 120)?)
 }
 
 /// `cargo xtask bench compare`: measures the comparison of the instances against pt-table-checksum.
@@ -78,26 +78,26 @@ pub fn measure_comparison(rows: u32) -> Result<(), StepError> {
     ensure_programs(&programs, &Progress::stderr())?;
     let mut command = with_release_binary("compare")?;
     command.arg(format!("--rows={rows}"));
-    run_with_timeout(with_mysqld(&mut command, MysqlImage::V8_4)?, 30)
+    run_with_timeout(with_mysqld(&mut command, "8.4")?, 30)
 }
 
 /// `cargo xtask bench tenants`: measures backups, comparisons, copies and idle CPU at two sizes.
 pub fn measure_tenants() -> Result<(), StepError> {
     let mut command = with_release_binary("tenants")?;
-    run_with_timeout(with_mysqld(&mut command, MysqlImage::default())?, 120)
+    run_with_timeout(with_mysqld(&mut command, "9.7")?, 120)
 }
 
 /// `cargo xtask bench search`: compares `backup search` with mysqlbinlog.
 pub fn measure_search() -> Result<(), StepError> {
     let mut command = with_release_binary("search")?;
-    run_with_timeout(with_mysqld(&mut command, MysqlImage::default())?, 60)
+    run_with_timeout(with_mysqld(&mut command, "9.7")?, 60)
 }
 
 /// `cargo xtask bench fetch`: compares the restore of many small segments with another program's.
 pub fn measure_fetch(baseline: &std::path::Path) -> Result<(), StepError> {
     let mut command = with_release_binary("fetch")?;
     command.arg("--baseline").arg(baseline);
-    run_with_timeout(with_mysqld(&mut command, MysqlImage::default())?, 60)
+    run_with_timeout(with_mysqld(&mut command, "9.7")?, 60)
 }
 
 /// Builds the release binary, and returns the command that runs `benchmark` with it.
@@ -116,7 +116,7 @@ pub fn measure_idle(binary: Option<&std::path::Path>) -> Result<(), StepError> {
         // Cargo runs benchmarks in the directory of their package.
         command.arg("--binary").arg(project_root().join(binary));
     }
-    run_with_timeout(with_mysqld(&mut command, MysqlImage::default())?, 30)
+    run_with_timeout(with_mysqld(&mut command, "9.7")?, 30)
 }
 
 /// `cargo xtask bench proxy`: compares the proxy with HAProxy and MySQL Router.
@@ -134,12 +134,12 @@ pub fn measure_proxy(options: &ProxyOptions) -> Result<(), StepError> {
     }
     if parts.contains(&ProxyPart::Throughput) {
         let progress = Progress::stderr();
-        ensure_programs(&[("sysbench", "sysbench")], &progress)?;
+        tools::SYSBENCH.install(&progress)?;
         command.arg("--baselines").arg(unpack_baselines(&progress)?);
     }
     run_with_timeout(&mut cargo("build --release --workspace --bin katazuke"), 30)?;
     let minutes = 30 + u64::from(seconds * rounds);
-    run_with_timeout(with_mysqld(&mut command, MysqlImage::default())?, minutes)
+    run_with_timeout(with_mysqld(&mut command, "9.7")?, minutes)
 }
 
 /// Unpacks HAProxy, MySQL Router and their libraries into the cache, and returns the root
@@ -161,5 +161,5 @@ fn unpack_baselines(progress: &Progress) -> Result<PathBuf, HostError> {
 pub fn measure_rejoin(megabytes: u64) -> Result<(), StepError> {
     let mut command = cargo("bench --profile dev --workspace --bench rejoin -- --megabytes");
     command.arg(megabytes.to_string());
-    run_with_timeout(with_mysqld(&mut command, MysqlImage::default())?, 30)
+    run_with_timeout(with_mysqld(&mut command, "9.7")?, 30)
 }

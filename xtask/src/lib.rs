@@ -5,6 +5,4 @@ pub mod dist;
 pub mod fuzz;
 pub mod generate;
 pub mod mutants;
-mod process;
-pub mod tests;
 pub mod tidy;

@@ -1,4 +1,4 @@
-//! The tasks of `cargo xtask`. The launcher in testing/host builds and runs this program.
+//! The tasks of `cargo xtask`. The launcher in testing/runner builds and runs this program.
 
 mod commands;
 
@@ -23,8 +23,10 @@ enum Task {
     CgroupV2Test(commands::cgroup_v2_test::Arguments),
     /// Build and load container images without a registry.
     Image(commands::image::Arguments),
-    /// Run the linters and tests that CI runs, or all tests with --full.
-    Test(commands::test::Arguments),
+    Test(runner::Arguments),
+    /// Install and download what test tiers need; run by `test`.
+    #[command(hide = true)]
+    Fetch(commands::fetch::Arguments),
     /// Simulate the failover logic with seeded MySQL, Kubernetes and network faults.
     Sim(commands::sim::Arguments),
     /// Disable each safety rule in turn and check that the simulator detects it.
@@ -63,7 +65,8 @@ fn main() -> ExitCode {
         Task::Cluster(arguments) => commands::cluster::run(&arguments),
         Task::CgroupV2Test(arguments) => commands::cgroup_v2_test::run(&arguments),
         Task::Image(arguments) => commands::image::run(&arguments),
-        Task::Test(arguments) => commands::test::run(&arguments),
+        Task::Test(arguments) => runner::run(&arguments).map_err(Into::into),
+        Task::Fetch(arguments) => commands::fetch::run(&arguments),
         Task::Sim(arguments) => Ok(commands::sim::run(&arguments)),
         Task::Mutants(arguments) => commands::mutants::run(&arguments),
         Task::Crashes(arguments) => commands::crashes::run(&arguments),

@@ -4,14 +4,14 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use super::paths::lock;
-use super::run::is_installed;
 use super::{
     HostError, Progress, build_if_missing, cache_folder, hash_inputs, remove_folder, run, write,
 };
 
 /// Whether [`conda_environment`] can be used on this machine.
 pub fn has_micromamba() -> bool {
-    is_installed("micromamba")
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&path).any(|folder| folder.join("micromamba").is_file())
 }
 
 /// Returns the prefix of an environment with `packages`, creating it if it is not cached.

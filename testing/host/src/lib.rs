@@ -2,11 +2,13 @@
 
 pub mod cgroup;
 pub mod cgroup_v2;
+pub mod terminal;
 
 mod cargo;
 mod conda;
 mod error;
 mod go;
+mod go_toolchain;
 mod kernel;
 mod kubernetes;
 mod node;
@@ -16,13 +18,15 @@ mod prerequisites;
 mod progress;
 mod python;
 mod run;
+mod sudo;
 
 pub use cargo::cargo_command;
-pub use conda::{conda_environment, has_micromamba};
-pub use error::{HostError, format_error_chain};
-pub use go::{GO_UNOPTIMIZED, LocalKube, go_command, local_kube};
+pub use conda::{conda_environment, conda_mysql, conda_mysql_packages, has_micromamba};
+pub use error::{HostError, MICROMAMBA_INSTALLATION, format_error_chain};
+pub use go::{GO_UNOPTIMIZED, LocalKube, download_go_modules, go_command, local_kube};
+pub use go_toolchain::command_with_go;
 pub use kernel::prepare_kernel;
-pub use kubernetes::{KUBERNETES_VARIABLE, OLDEST_KUBERNETES};
+pub use kubernetes::{KUBERNETES_VARIABLE, OLDEST_KUBERNETES, prebuilt_kubernetes};
 pub use node::node_modules;
 pub use packages::{download_package, ensure_packages, ensure_programs, unpack_package};
 pub use paths::{build_if_missing, cache_folder, current_executable, project_root};
@@ -31,5 +35,6 @@ pub use progress::Progress;
 pub use python::python_environment;
 pub use run::{
     command_killed_with_parent, create_folder, format_command, hash_inputs, read, remove_file,
-    remove_folder, rename, run, run_with_stdin, sha256, start, succeeds, write,
+    remove_folder, rename, run, run_with_stdin, search_path, sha256, start, succeeds, write,
 };
+pub use sudo::advice_to_run_as_root;

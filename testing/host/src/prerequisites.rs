@@ -34,7 +34,10 @@ pub fn check_prerequisites(needs: Needs) -> Result<(), HostError> {
     match needs {
         Needs::LocalCluster => warn_about_compiling_kubernetes()?,
         Needs::Mysql84 => checks.push(check_micromamba("the MySQL 8.4 image")),
-        Needs::AllTests => checks.extend([check_micromamba("`cargo xtask test`"), check_python()]),
+        Needs::AllTests => checks.extend([
+            check_micromamba("a test run with --ci or --full"),
+            check_python(),
+        ]),
     }
     let errors = checks.into_iter().filter_map(Result::err);
     let problems: Vec<String> = errors.map(|error| format_error_chain(&error)).collect();

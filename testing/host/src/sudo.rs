@@ -26,7 +26,14 @@ pub fn advice_to_run_as_root() -> String {
     let command = if is_installed("sudo") {
         format!("sudo -H {command}")
     } else {
-        format!("su -c {}", quote(&command))
+        // Unlike sudo, su keeps the user's cache directories, and does not tell Git whose checkout
+        // root may trust.
+        let unset = "-u CARGO_HOME -u CARGO_BUILD_BUILD_DIR -u XDG_CACHE_HOME -u GOPATH -u GOCACHE";
+        let uid = nix::unistd::getuid();
+        format!(
+            "su -c {}",
+            quote(&format!("env {unset} SUDO_UID={uid} {command}"))
+        )
     };
     let alternative = match arguments.first().map(String::as_str) {
         Some("demo") => {

@@ -10,7 +10,7 @@ pub mod profile;
 pub mod prometheus;
 pub mod source_edit;
 pub mod stale_api;
-pub mod terminal;
+pub mod tools;
 pub mod workload;
 
-pub use host;
+pub use host::{self, terminal};

@@ -7,6 +7,7 @@ pub(crate) mod crashes;
 pub(crate) mod demo;
 pub(crate) mod dist;
 pub(crate) mod e2e;
+pub(crate) mod fetch;
 pub(crate) mod fuzz;
 pub(crate) mod generate;
 pub(crate) mod image;
@@ -14,7 +15,6 @@ pub(crate) mod mutants;
 pub(crate) mod sim;
 pub(crate) mod soak;
 pub(crate) mod stale_api;
-pub(crate) mod test;
 pub(crate) mod tidy;
 pub(crate) mod workload;
 

@@ -82,7 +82,7 @@ fn sleeps_in_tests(file: &File) -> Vec<Finding> {
         .collect()
 }
 
-/// Whether the file is in a package's `tests` directory. `xtask/src/tests` is the test runner.
+/// Whether the file is in a package's `tests` directory.
 fn is_in_tests(path: &Path) -> bool {
     path.components()
         .take_while(|part| part.as_os_str() != "src")

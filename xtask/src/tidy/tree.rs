@@ -119,7 +119,16 @@ fn list(root: &Path) -> Result<Vec<PathBuf>, TreeError> {
         root: root.to_path_buf(),
         said,
     };
-    let output = Command::new("git")
+    let mut git = Command::new("git");
+    // A source archive has no repository. An empty one lets Git apply .gitignore to its files.
+    let empty = tempfile::tempdir().map_err(|error| failed(error.to_string()))?;
+    if !root.join(".git").exists() {
+        testbed::host::run(Command::new("git").arg("init").arg(empty.path()))
+            .map_err(|error| failed(error.to_string()))?;
+        git.env("GIT_DIR", empty.path().join(".git"))
+            .env("GIT_WORK_TREE", root);
+    }
+    let output = git
         .current_dir(root)
         .args([
             "ls-files",
@@ -139,4 +148,21 @@ fn list(root: &Path) -> Result<Vec<PathBuf>, TreeError> {
         .filter(|name| !name.is_empty())
         .map(PathBuf::from)
         .collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lists_a_source_archive_without_its_ignored_files() {
+        let root = tempfile::tempdir().unwrap();
+        for name in [".gitignore", "a.rs", "target"] {
+            std::fs::write(root.path().join(name), "target\n").unwrap();
+        }
+        assert_eq!(
+            list(root.path()).unwrap(),
+            [".gitignore", "a.rs"].map(PathBuf::from)
+        );
+    }
 }

@@ -111,7 +111,7 @@ pub(super) fn print_usage(harness: &TestHarness, name: &MysqlClusterName) -> Res
     let MysqlClusterName { namespace, name } = name;
     println!(
         "
-The cluster is still running. Commands to try:
+The cluster is still running. Commands to try in a root shell (docs/guide/demo.md#running-as-root):
 
 kubectl    export KUBECONFIG={kubeconfig}
            kubectl --namespace {namespace} get mysqlclusters.mysql.katazuke.dev {name} --watch

@@ -31,14 +31,18 @@ pub enum Tier {
     Drills,
     /// An upgrade from each release.
     Upgrade,
-    /// The local cluster on cgroup v2, in a virtual machine.
+    /// The local cluster, the operator and mysqld on cgroup v2, in a virtual machine.
     CgroupV2,
     /// Long-running tests: idle behaviour, every alert, complete game days.
     Nightly,
 }
 
 impl Tier {
-    /// Whether the tier needs root and Go for the local cluster.
+    pub(super) fn needs_only_rust(self) -> bool {
+        matches!(self, Self::Pure | Self::Sim)
+    }
+
+    /// Whether the tier needs the local cluster, and so root.
     pub(super) fn needs_kubernetes(self) -> bool {
         !matches!(
             self,
@@ -48,6 +52,7 @@ impl Tier {
                 | Self::Conformance
                 | Self::Alerts
                 | Self::Packaging
+                | Self::Apiserver
         )
     }
 }
@@ -59,9 +64,18 @@ impl std::fmt::Display for Tier {
     }
 }
 
+/// Decides whether the default selection includes real servers, which come from conda-forge.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Machine {
+    WithMicromamba,
+    WithoutMicromamba,
+    /// Not x86-64 Linux.
+    OtherPlatform,
+}
+
 /// How much of each tier to run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Scope {
+pub(super) enum Scope {
     /// One representative path per capability, as in CI.
     Quick,
     /// Every test.

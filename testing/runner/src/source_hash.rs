@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-use testbed::host::{HostError, hash_inputs, run};
+use host::{HostError, hash_inputs, run};
 
 /// Keeps each command line far below the system's limit.
 const FILES_PER_COMMAND: usize = 500;
@@ -50,7 +50,7 @@ pub(super) mod tests {
 
     use super::*;
 
-    pub(in crate::tests) fn checkout() -> tempfile::TempDir {
+    pub(crate) fn checkout() -> tempfile::TempDir {
         let root = tempfile::tempdir().unwrap();
         run(&mut git(root.path(), "init")).unwrap();
         fs::write(root.path().join(".gitignore"), "target\n").unwrap();

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 pub use table::Table;
 
-use crate::host::Progress;
+use crate::Progress;
 
 /// The minimum interval between waiting messages when standard error is not a terminal.
 const NON_TTY_REPORT_INTERVAL: Duration = Duration::from_secs(15);

@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use host::{HostError, cache_folder, hash_inputs, project_root, read, write};
 use serde::Deserialize;
 use serde_json::json;
-use testbed::host::{HostError, cache_folder, hash_inputs, project_root, read, write};
-use testbed::image::MysqlImage;
 
-use super::TestRunError;
 use super::source_hash::source_hash;
 use super::step::Step;
+use super::{MYSQL_VARIABLE, TestRunError};
 
 #[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
 pub(super) struct StoredResult {
@@ -29,7 +28,7 @@ pub(super) struct ResultStore {
 }
 
 impl ResultStore {
-    pub(super) fn open(mysql: MysqlImage) -> Result<Self, TestRunError> {
+    pub(super) fn open(mysql: &str) -> Result<Self, TestRunError> {
         let root = cache_folder().join("test-results");
         let configuration = configuration(mysql, std::env::vars_os());
         Self::open_in(&root, &project_root(), &configuration).map_err(TestRunError::SourceHash)
@@ -73,24 +72,24 @@ impl ResultStore {
 
 /// Includes variables such as `KATAZUKE_BINARY` and `KATAZUKE_SEEDS`, which change what is tested.
 fn configuration(
-    mysql: MysqlImage,
+    mysql: &str,
     environment: impl IntoIterator<Item = (OsString, OsString)>,
 ) -> String {
     let variables: BTreeSet<String> = environment
         .into_iter()
-        .filter(|(name, _)| name != MysqlImage::ENV_VAR)
+        .filter(|(name, _)| name != MYSQL_VARIABLE)
         .map(|(name, value)| format!("{}={}", name.display(), value.display()))
         .filter(|variable| variable.starts_with("KATAZUKE_"))
         .collect();
     let variables: Vec<&str> = variables.iter().map(String::as_str).collect();
-    format!("mysql-{}-{}", mysql.series(), hash_inputs(&variables))
+    format!("mysql-{mysql}-{}", hash_inputs(&variables))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::source_hash::tests::checkout;
-    use crate::tests::step::Action;
+    use crate::source_hash::tests::checkout;
+    use crate::step::Action;
 
     const STEP: Step = Step {
         title: "seeds",
@@ -133,11 +132,11 @@ mod tests {
 
     #[test]
     fn the_mysql_series_and_test_variables_select_other_results() {
-        let with = |name: &str| configuration(MysqlImage::V9_7, [(name.into(), "9.7".into())]);
-        let plain = configuration(MysqlImage::V9_7, []);
-        assert_ne!(configuration(MysqlImage::V8_4, []), plain);
+        let with = |name: &str| configuration("9.7", [(name.into(), "9.7".into())]);
+        let plain = configuration("9.7", []);
+        assert_ne!(configuration("8.4", []), plain);
         assert_ne!(with("KATAZUKE_BINARY"), plain);
-        assert_eq!(with(MysqlImage::ENV_VAR), plain);
+        assert_eq!(with(MYSQL_VARIABLE), plain);
         assert_eq!(with("TERM"), plain);
     }
 }

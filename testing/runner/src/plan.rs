@@ -1,13 +1,28 @@
-//! The steps of each tier, in a quick run and in a full run.
+//! The steps of the default run, of CI and of a full run.
 
 use clap::ValueEnum;
-use testbed::profile::Profile;
 
-use super::step::Action::{Cargo, Go, OnOldestKubernetes, Xtask};
-use super::step::{Action, Fixture, Step, Tests};
-use super::tier::{Scope, Tier};
+use super::step::Action::{Cargo, CargoTest, Go, OnOldestKubernetes, Xtask};
+use super::step::{Action, Fixture, Part, Step, Tests};
+use super::tier::{Machine, Scope, Tier};
 
 type Filters = &'static [&'static str];
+
+/// The integration tests of `gtid` and `core`, which compile without the Kubernetes client.
+const CORE_TARGETS: Filters = &[
+    "algebra",
+    "forms",
+    "conditions",
+    "convergence",
+    "disruption",
+    "messages",
+    "scenarios",
+];
+/// The slowest target of plain `cargo test`, and its tests in the default run.
+const OPERATOR_LOOP: &str = "operator_loop";
+const DEFAULT_LOOP_TESTS: Filters = &["clusters::"];
+/// CI runs it on two servers: conda-forge's in the default run, and the image's, which is newer.
+const FAILOVER_TEST: &str = "failover::failover_under_load_loses_no_acknowledged_write";
 
 /// One test per capability of the agent.
 const QUICK_AGENT_TESTS: Filters = &[
@@ -18,7 +33,7 @@ const QUICK_AGENT_TESTS: Filters = &[
     "bootstrap::runs_as_unprivileged_user_without_passwd_entry",
     "certificates::",
     "client::",
-    "failover::failover_under_load_loses_no_acknowledged_write",
+    FAILOVER_TEST,
     "faults::freeze_fault_ends_on_timeout_or_request",
     "fence_at_source::locked_out_replica_cannot_acknowledge",
     "startup::login_requires_password_or_peer_certificate",
@@ -42,7 +57,7 @@ const QUICK_CLUSTER_TESTS: Filters = &[
     "consistency::cascading_delete_is_repaired",
     "dashboard::follows_a_cluster_through_a_failover",
     "diagnostics::a_setting_that_mysqld_refuses",
-    "mysql_image::chroot",
+    "mysql_image::",
     "field_ownership::w4_a_field_that_another_manager_takes_is_yielded_or_reclaimed",
     "in_use::eviction_waits_for_lagging_replicas",
     "real_clients::",
@@ -57,6 +72,45 @@ const SLOW_PRODUCTION_TESTS: Filters = &[
     "platform::customized_cluster_loses_no_write",
     "real_game_days::a_run_of_one_drill_passes",
 ];
+
+/// The steps of plain `cargo xtask test`, cheapest first. None needs root.
+pub(super) fn default_steps(machine: Machine) -> Vec<(Tier, Step)> {
+    let pure = |title, minutes, action| (Tier::Pure, step(title, minutes, action));
+    let all_crates = Part::AllTargetsBut(&[CORE_TARGETS, &[OPERATOR_LOOP]]);
+    let loop_sample = tests(OPERATOR_LOOP, DEFAULT_LOOP_TESTS, 2, Fixture::None);
+    let failover = tests("mysqld", &[FAILOVER_TEST], 1, Fixture::CondaMysqld);
+    let validation = tests("e2e", &["apiserver::"], 2, Fixture::None);
+    let mut steps = vec![
+        pure("rustfmt", 5, Cargo("fmt --all --check")),
+        pure(
+            "cargo test: core",
+            20,
+            CargoTest(Part::Targets(CORE_TARGETS)),
+        ),
+        pure("tidy", 5, Xtask("tidy")),
+        (
+            Tier::Sim,
+            step("300 seeds: first 50", 10, Xtask("sim --seeds 50")),
+        ),
+        pure("cargo test: all crates", 60, CargoTest(all_crates)),
+        pure("cargo test: loop sample", 10, loop_sample),
+        (Tier::Mysqld, step("failover without root", 10, failover)),
+        (Tier::Apiserver, step("CRD validation", 10, validation)),
+    ];
+    steps.retain(|(tier, _)| machine == Machine::WithMicromamba || tier.needs_only_rust());
+    steps
+}
+
+pub(super) fn is_default(step: &Step) -> bool {
+    let steps = default_steps(Machine::WithMicromamba);
+    steps.iter().any(|(_, it)| it == step)
+}
+
+/// Whether the step uses a MySQL image, and so root and the programs of the workspace.
+pub(super) fn needs_image((tier, step): &(Tier, Step)) -> bool {
+    (matches!(tier, Tier::Mysqld | Tier::Conformance) || tier.needs_kubernetes())
+        && !is_default(step)
+}
 
 /// The steps to run, in order. An empty `tiers` selects all tiers. A tier that has no
 /// quick steps runs in full when it is named.
@@ -79,10 +133,7 @@ pub(super) fn plan(tiers: &[Tier], scope: Scope) -> Vec<(Tier, Step)> {
 /// Builds the programs before the first step that runs them. A stored result cannot replace the
 /// build, because the binaries may be missing or come from other code.
 pub(super) fn with_build(mut steps: Vec<(Tier, Step)>) -> Vec<(Tier, Step)> {
-    // The proxy tests of the mysqld tier run the `katazuke` binary.
-    let needs_programs =
-        |(tier, _): &(Tier, Step)| tier.needs_kubernetes() || *tier == Tier::Mysqld;
-    if let Some(first) = steps.iter().position(needs_programs) {
+    if let Some(first) = steps.iter().position(needs_image) {
         steps.insert(first, (steps[first].0, BUILD_PROGRAMS));
     }
     steps
@@ -94,23 +145,40 @@ const CLIPPY: &str = "clippy --workspace --all-targets -- -D warnings";
 /// `--all-targets` omits targets with `test = false` and overrides `--test`, so they need a
 /// separate run.
 const CLIPPY_INTEGRATION_TESTS: &str = "clippy --workspace --test * -- -D warnings";
-const BUILD_TESTS: &str = "test --workspace --no-run --lib --bins --test *";
 
+/// CI's selection.
 fn quick(tier: Tier) -> Vec<Step> {
+    let default = default_steps(Machine::WithMicromamba).into_iter();
+    let default = default.filter_map(|(of, step)| (of == tier).then_some(step));
+    default.chain(added_by_ci(tier)).collect()
+}
+
+fn added_by_ci(tier: Tier) -> Vec<Step> {
     match tier {
         Tier::Pure => vec![
-            step("rustfmt", 5, Cargo("fmt --all --check")),
-            step("tidy", 5, Xtask("tidy")),
             step("clippy", 30, Cargo(CLIPPY)),
             step(
                 "clippy integration tests",
                 30,
                 Cargo(CLIPPY_INTEGRATION_TESTS),
             ),
-            step("build tests", 40, Cargo(BUILD_TESTS)),
-            step("cargo test", 30, Cargo("test --workspace --no-fail-fast")),
+            step(
+                "build tests",
+                40,
+                Cargo("test --workspace --no-run --lib --bins --test *"),
+            ),
+            step("cargo test: doc", 10, Cargo("test --workspace --doc")),
+            step(
+                "cargo test: loop",
+                30,
+                CargoTest(Part::AllTestsBut(OPERATOR_LOOP, DEFAULT_LOOP_TESTS)),
+            ),
         ],
-        Tier::Sim => vec![step("300 seeds", 10, Xtask("sim --seeds 300"))],
+        Tier::Sim => vec![step(
+            "300 seeds: others",
+            10,
+            Xtask("sim --first 50 --seeds 250"),
+        )],
         Tier::Mysqld => vec![
             step("agent", 15, mysqld("mysqld", QUICK_AGENT_TESTS, 2)),
             step(
@@ -135,11 +203,17 @@ fn quick(tier: Tier) -> Vec<Step> {
         Tier::LocalCluster => vec![
             step("go vet", 20, Go("vet")),
             step("go test", 20, Go("test")),
+            step(
+                "kstatus",
+                10,
+                tests("e2e", &["kstatus::"], 1, Fixture::None),
+            ),
         ],
-        Tier::Apiserver => vec![
-            step("CRD validation", 10, e2e(&["apiserver::"], 2)),
-            step("deletion protection", 10, e2e(&["protection::"], 2)),
-        ],
+        Tier::Apiserver => vec![step(
+            "deletion protection",
+            10,
+            tests("e2e", &["protection::"], 2, Fixture::None),
+        )],
         Tier::Cluster => vec![step(
             "production profile",
             30,
@@ -169,7 +243,7 @@ fn full(tier: Tier) -> Vec<Step> {
             step(
                 "agent and backups",
                 60,
-                tests("mysqld", &[], 2, Fixture::MysqldAndStores),
+                tests("mysqld", &[], 2, Fixture::BothSeries),
             ),
             step("verify", 10, mysqld("lost_writes", &[], 2)),
         ],
@@ -254,7 +328,7 @@ fn installation_steps() -> Vec<Step> {
 }
 
 /// One step per release, because each needs a new local cluster.
-fn upgrade_steps() -> [Step; 3] {
+fn upgrade_steps() -> [Step; 4] {
     [
         step("from 791a27b", 60, e2e(&["upgrade::"], 1)),
         step(
@@ -266,6 +340,11 @@ fn upgrade_steps() -> [Step; 3] {
             "from 6e7e8822",
             60,
             e2e(&["upgrade_backups::from_6e7e8822"], 1),
+        ),
+        step(
+            "from 5ee08102",
+            60,
+            e2e(&["upgrade_backups::from_5ee08102"], 1),
         ),
     ]
 }
@@ -292,12 +371,12 @@ fn mysqld(target: &'static str, filters: Filters, threads: u8) -> Action {
 }
 
 fn e2e(filters: Filters, threads: u8) -> Action {
-    tests("e2e", filters, threads, Fixture::Cluster(Profile::Default))
+    tests("e2e", filters, threads, Fixture::Cluster("default"))
 }
 
 /// End-to-end tests under the production profile.
 fn production(filters: Filters) -> Action {
-    tests("e2e", filters, 1, Fixture::Cluster(Profile::Production))
+    tests("e2e", filters, 1, Fixture::Cluster("production"))
 }
 
 #[cfg(test)]
@@ -320,7 +399,8 @@ mod tests {
                 "build programs",
                 "from 791a27b",
                 "from 731683b0",
-                "from 6e7e8822"
+                "from 6e7e8822",
+                "from 5ee08102"
             ]
         );
     }
@@ -328,7 +408,9 @@ mod tests {
     #[test]
     fn the_mysqld_tier_builds_the_programs_first() {
         for scope in [Scope::Quick, Scope::Full] {
-            assert_eq!(titles(&[Tier::Mysqld], scope)[0], "build programs");
+            let mut titles = titles(&[Tier::Mysqld], scope);
+            titles.retain(|title| *title != "failover without root");
+            assert_eq!(titles[0], "build programs");
         }
     }
 

@@ -1,19 +1,18 @@
 //! Builds the commands of test steps and benchmarks, and runs them with a time limit.
 
 use std::collections::BTreeMap;
-use std::process::{Child, Command, ExitStatus};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use testbed::cluster::ClusterError;
-use testbed::host::{
-    HostError, Progress, cargo_command, current_executable, format_command, project_root, start,
+use host::{
+    HostError, cargo_command, current_executable, format_command, project_root, run, start,
 };
-use testbed::image::{ImageError, MysqlImage, mysql_root};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const BUILD_TIMEOUT_MINUTES: u64 = 60;
 
 /// Why a step failed.
 #[derive(Debug, thiserror::Error)]
@@ -22,24 +21,37 @@ pub enum StepError {
     Failed { command: String, status: ExitStatus },
     #[error("`{command}` did not finish within {minutes} minutes and was killed")]
     TimedOut { command: String, minutes: u64 },
-    #[error("no test matches `{0}`; update xtask/src/tests/plan.rs")]
+    #[error("no test matches `{0}`; update testing/runner/src/plan.rs")]
     UnmatchedFilter(&'static str),
-    #[error("failed to run the step: {0}")]
+    #[error("failed to run the step")]
     Process(#[from] std::io::Error),
-    #[error("failed to prepare the MySQL image: {0}")]
-    Image(#[from] ImageError),
-    #[error("failed to take the local cluster down: {0}")]
-    Cluster(#[from] ClusterError),
+    #[error(
+        "these tests need root to build and use a MySQL image; {}",
+        host::advice_to_run_as_root()
+    )]
+    NotRoot,
+    #[error("failed to list the test targets")]
+    Metadata(#[from] cargo_metadata::Error),
     #[error(transparent)]
     Host(#[from] HostError),
 }
 
-pub(crate) fn cargo(arguments: &str) -> Command {
+pub fn cargo(arguments: &str) -> Command {
     in_project(cargo_command(), arguments)
 }
 
+/// Builds xtask first, so that the time limit of the command need not allow for that.
 pub(crate) fn xtask(arguments: &str) -> Result<Command, StepError> {
-    Ok(in_project(Command::new(current_executable()?), arguments))
+    run_with_timeout(&mut cargo("build --bin xtask"), BUILD_TIMEOUT_MINUTES)?;
+    built_xtask(arguments)
+}
+
+/// The most recent build, which Cargo puts beside the launcher.
+pub(crate) fn built_xtask(arguments: &str) -> Result<Command, StepError> {
+    let program = current_executable()?.with_file_name("xtask");
+    let mut command = in_project(Command::new(program), arguments);
+    command.env("PATH", host::search_path());
+    Ok(command)
 }
 
 fn in_project(mut command: Command, arguments: &str) -> Command {
@@ -49,23 +61,22 @@ fn in_project(mut command: Command, arguments: &str) -> Command {
     command
 }
 
-pub(crate) fn with_mysqld(
-    command: &mut Command,
-    mysql: MysqlImage,
-) -> Result<&mut Command, StepError> {
-    let root = mysql_root(mysql, &Progress::stderr())?;
-    Ok(command.env("KATAZUKE_MYSQL_ROOT", root))
+pub fn with_mysqld<'a>(
+    command: &'a mut Command,
+    series: &str,
+) -> Result<&'a mut Command, StepError> {
+    Ok(command.env("KATAZUKE_MYSQL_ROOT", mysql_root(series)?))
 }
 
-pub(crate) fn with_seaweedfs(command: &mut Command) -> Result<&mut Command, StepError> {
-    Ok(command.env(
-        "KATAZUKE_SEAWEEDFS",
-        testbed::object_store::seaweedfs_program()?,
-    ))
+/// The root file system of a MySQL image.
+pub(crate) fn mysql_root(series: &str) -> Result<String, StepError> {
+    let mut unpack = built_xtask("image mysql --root")?;
+    let path = run(unpack.arg(series).stderr(Stdio::inherit()))?;
+    Ok(path.trim_end().to_owned())
 }
 
 /// Runs `command` with inherited output. At the limit, kills it and its descendants.
-pub(crate) fn run_with_timeout(command: &mut Command, minutes: u64) -> Result<(), StepError> {
+pub fn run_with_timeout(command: &mut Command, minutes: u64) -> Result<(), StepError> {
     let mut child = start(command)?;
     let command = format_command(command);
     let deadline = Instant::now() + Duration::from_secs(60 * minutes);

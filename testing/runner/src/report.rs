@@ -1,10 +1,11 @@
 //! The duration and result of each step of a test run.
 
+use super::process::StepError;
 use super::results::StoredResult;
 use super::selection::step_name;
 use super::step::Step;
-use super::{StepError, Tier};
-use testbed::terminal::Table;
+use super::tier::{Machine, Tier};
+use host::terminal::Table;
 
 /// The outcome of one step.
 #[derive(Debug)]
@@ -34,6 +35,53 @@ pub(super) fn table(reports: &[StepReport]) -> Table {
     let total = reports.iter().map(|report| report.seconds).sum();
     row("total", "", total, all_passed(reports));
     table
+}
+
+/// The options that repeat the failed steps, and the steps that the run did not reach.
+pub(super) fn failures(steps: &[(Tier, Step)], reports: &[StepReport]) -> String {
+    let failed = reports.iter().filter(|report| report.result.is_err());
+    // The build is not a step of the plan: it runs with each step that needs it.
+    let options: Vec<String> = failed
+        .filter(|report| report.title != super::plan::BUILD_PROGRAMS.title)
+        .map(|report| format!("--step {}", step_name(report.tier, report.title)))
+        .collect();
+    let left = steps.iter().skip(reports.len());
+    let left: Vec<String> = left.map(|(tier, it)| step_name(*tier, it.title)).collect();
+    let mut lines = Vec::new();
+    if !options.is_empty() {
+        lines.push(format!(
+            "To repeat only what failed, add: {}\n",
+            options.join(" ")
+        ));
+    }
+    if !left.is_empty() {
+        lines.push(format!("Not run after the failure: {}\n", left.join(", ")));
+    }
+    lines.concat()
+}
+
+/// What the default selection omits, and the command that runs it.
+pub(super) fn not_in_default(machine: Machine) -> String {
+    let servers = match machine {
+        Machine::WithMicromamba => String::new(),
+        Machine::WithoutMicromamba => format!(
+            "- A failover on real mysqld, and the API server tests. Install micromamba, and run this command again:\n    {}\n",
+            host::MICROMAMBA_INSTALLATION
+        ),
+        Machine::OtherPlatform => {
+            "- The tests on real servers, which need x86-64 Linux.\n".to_owned()
+        }
+    };
+    format!(
+        "This command does not run:
+{servers}- clippy, most tests of the operator's loop, and 250 more simulator seeds:
+    cargo xtask test --tier pure --tier sim
+- The rest of CI, with mysqld and Kubernetes (as root on Debian, with micromamba):
+    cargo xtask test --ci --skip-default
+- The slow tests, which take hours (likewise):
+    cargo xtask test --full
+"
+    )
 }
 
 /// The name and stored result of each step, and how many have passed.
@@ -72,8 +120,9 @@ mod tests {
 
     #[test]
     fn the_listing_shows_what_has_not_passed() {
-        let steps = crate::tests::plan::plan(&[Tier::Pure], crate::tests::Scope::Quick);
-        let text = listing(&steps[..3], |step| {
+        let mut steps = crate::plan::plan(&[Tier::Pure], crate::tier::Scope::Quick);
+        steps.retain(|(_, step)| ["rustfmt", "tidy", "clippy"].contains(&step.title));
+        let text = listing(&steps, |step| {
             (step.title != "clippy").then_some(StoredResult {
                 passed: step.title == "rustfmt",
                 seconds: 2.0,
