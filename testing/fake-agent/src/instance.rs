@@ -44,7 +44,7 @@ impl Instance {
             tls,
             source,
             agent,
-            heartbeat_line: line(&heartbeat),
+            heartbeat_line: encode_frame(&heartbeat),
             heartbeat,
             has_unsent_progress: false,
             watches: Vec::new(),
@@ -55,7 +55,7 @@ impl Instance {
     pub(crate) fn update(&mut self, mut agent: Agent) -> bool {
         let heartbeat = take_heartbeat(&mut agent);
         if heartbeat != self.heartbeat {
-            self.heartbeat_line = line(&heartbeat);
+            self.heartbeat_line = encode_frame(&heartbeat);
             self.heartbeat = heartbeat;
         }
         if agent == self.agent {
@@ -122,7 +122,7 @@ impl Instance {
             state: Some(Box::new(state)),
             ..self.heartbeat
         };
-        broadcast(&mut self.watches, &line(&frame));
+        broadcast(&mut self.watches, &encode_frame(&frame));
     }
 }
 
@@ -134,7 +134,8 @@ fn broadcast(watches: &mut Vec<Watch>, line: &[u8]) {
     });
 }
 
-fn line(frame: &WatchFrame) -> Vec<u8> {
+/// One line of the watch stream.
+pub fn encode_frame(frame: &WatchFrame) -> Vec<u8> {
     let mut line = serde_json::to_vec(frame).unwrap_or_default();
     line.push(b'\n');
     line

@@ -3,7 +3,6 @@
 //! `tls_env` cover real TLS on loopback.
 
 pub(crate) mod agent;
-mod coalescing;
 pub(crate) mod images;
 pub(crate) mod log;
 pub(crate) mod operator_process;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use dial::{DialFuture, Dialer, Transport};
 use fake_agent::convert::{self, StateSource};
+use fake_agent::{Coalescer, encode_frame};
 use fake_api::ApiConnection;
 use fake_api::crash::CrashInjector;
 use http::{Request, Response};
@@ -29,7 +30,6 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use wire::{AgentState, Command, CommandOutcome, CommandRequest, CommandResponse, WatchFrame};
 
-use super::coalescing::Coalescer;
 use super::log;
 use super::test_env::{Clock, PodIdentity, SimulationState, TestEnv};
 
@@ -223,10 +223,10 @@ impl SimulatedAgent {
             std::future::pending::<()>().await;
         }
         if request.uri().path() == wire::PATH_WATCH {
-            let watch = (self, Coalescer::new());
+            let watch = (self, Coalescer::default());
             let frames = futures::stream::unfold(watch, |(this, mut coalescer)| async move {
                 let frame = this.frame(&mut coalescer).await?;
-                let line = format!("{}\n", serde_json::to_string(&frame).unwrap());
+                let line = encode_frame(&frame);
                 Some((Ok(Part::data(Bytes::from(line))), (this, coalescer)))
             });
             return Ok(Response::new(StreamBody::new(frames).boxed_unsync()));

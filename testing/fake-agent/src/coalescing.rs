@@ -12,23 +12,25 @@ const ACTIVE_DURATION: Duration = Duration::from_secs(5);
 const PROGRESS_AGE_MAX: Duration = Duration::from_millis(600);
 
 /// The state of one watch stream.
-pub(super) struct Coalescer {
+pub struct Coalescer {
     sent: Option<AgentState>,
     sent_at: Instant,
     active_until: Instant,
 }
 
-impl Coalescer {
-    pub(super) fn new() -> Self {
+impl Default for Coalescer {
+    fn default() -> Self {
         Self {
             sent: None,
             sent_at: Instant::now(),
             active_until: Instant::now(),
         }
     }
+}
 
+impl Coalescer {
     /// Returns the state if it must be sent now.
-    pub(super) fn offer(&mut self, state: AgentState) -> Option<AgentState> {
+    pub fn offer(&mut self, state: AgentState) -> Option<AgentState> {
         let now = Instant::now();
         let mut is_significant = true;
         if let Some(sent) = &mut self.sent {
