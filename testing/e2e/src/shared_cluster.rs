@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::sync::{Mutex, PoisonError};
 
-use serde_json::json;
+use serde_json::{Value, json};
 use testbed::harness::{AdminSession, AgentPasswordWatcher, StatusSnapshot, pod_address};
 
 use crate::{ClusterFixture, test_bed};
@@ -14,6 +14,7 @@ use crate::{ClusterFixture, test_bed};
 pub struct SharedCluster {
     name: &'static str,
     module_source: &'static str,
+    spec: fn() -> Value,
     state: Mutex<State>,
 }
 
@@ -34,8 +35,16 @@ impl SharedCluster {
         Self {
             name,
             module_source,
+            spec: || json!({"replicas": 3}),
             state,
         }
+    }
+
+    /// Replaces the overrides with which the cluster is created.
+    #[must_use]
+    pub const fn with_spec(mut self, spec: fn() -> Value) -> Self {
+        self.spec = spec;
+        self
     }
 
     /// Runs a test, which must leave the cluster healthy.
@@ -48,10 +57,7 @@ impl SharedCluster {
         let (cluster, passwords) = slot.get_or_insert_with(|| {
             // The watcher must be running when mysqld starts.
             let passwords = AgentPasswordWatcher::start();
-            (
-                ClusterFixture::create(self.name, &json!({"replicas": 3})),
-                passwords,
-            )
+            (ClusterFixture::create(self.name, &(self.spec)()), passwords)
         });
         let primary = wait_until_no_problems(cluster)
             .primary()

@@ -12,7 +12,10 @@ use testbed::harness::Signal;
 
 use database::BusyDatabase;
 
-static SHARED: SharedCluster = SharedCluster::new("in-use", include_str!("mod.rs"));
+/// The buffer pool has MySQL's default size. InnoDB keeps 16 MiB of it free, which would leave no
+/// room for a hot table in the 32 MiB of other tests.
+static SHARED: SharedCluster = SharedCluster::new("in-use", include_str!("mod.rs"))
+    .with_spec(|| json!({"replicas": 3, "config": {"innodb_buffer_pool_size": "128M"}}));
 
 /// From 10 s of lag, a replica is no target even for the switchover of a terminating primary.
 const LONG_LAG_SECONDS: u32 = 14;
@@ -156,11 +159,6 @@ fn rolling_restart_ends_on_a_warm_primary() {
          WHERE name = 'app/orders' AND page_type = 'INDEX'";
     SHARED.run(|topology| {
         let cluster = topology.cluster;
-        // InnoDB would keep half of the small pool free, and evict a table that is scanned once.
-        let config = json!({"innodb_lru_scan_depth": "100", "innodb_old_blocks_time": "0"});
-        cluster.apply_spec(&json!({"replicas": 3, "config": config}));
-        let setting = "SELECT @@innodb_old_blocks_time";
-        cluster.wait_for_rows(&cluster.pod_client(&topology.primary), setting, "0");
         let database = BusyDatabase::start(topology);
         cluster.app_sql("ALTER TABLE orders ADD note VARCHAR(3000) AS (REPEAT('x', 3000)) STORED");
         cluster.app_sql(SCAN);
