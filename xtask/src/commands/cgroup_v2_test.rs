@@ -11,7 +11,7 @@ use super::TaskResult;
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     /// Stop the guest and fail after this time.
-    #[arg(long, default_value_t = 40, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, default_value_t = 75, value_parser = clap::value_parser!(u32).range(1..))]
     timeout_minutes: u32,
     /// Run the checks; used inside the guest.
     #[arg(long, hide = true)]

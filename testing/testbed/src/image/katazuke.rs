@@ -118,12 +118,30 @@ pub(super) fn load_program_as(
     binary: &Path,
     image: &'static str,
 ) -> Result<(), ImageError> {
+    let archive = program_archive(binary, image, &cluster.images_folder())?;
+    cluster
+        .import_image(&archive)
+        .map_err(|source| ImageError::Load {
+            image,
+            source: Box::new(source),
+        })
+}
+
+/// Writes the image of the most recently built binary to an archive in `folder`.
+pub(crate) fn katazuke_archive(build: BuildProfile, folder: &Path) -> Result<PathBuf, ImageError> {
+    program_archive(&binary_path(build), KATAZUKE, folder)
+}
+
+fn program_archive(
+    binary: &Path,
+    image: &'static str,
+    folder: &Path,
+) -> Result<PathBuf, ImageError> {
     if !binary.exists() {
         let path = binary.to_path_buf();
         return Err(ImageError::NoBinary { path });
     }
-    let folder = cluster.images_folder();
-    create_folder(&folder)?;
+    create_folder(folder)?;
     let stripped = folder.join("katazuke");
     strip(binary, &stripped)?;
     let layer = folder.join("katazuke.layer");
@@ -137,12 +155,8 @@ pub(super) fn load_program_as(
         &layer,
         &archive,
     )?;
-    let loaded = cluster.import_image(&archive);
     remove_file(&layer)?;
-    loaded.map_err(|source| ImageError::Load {
-        image,
-        source: Box::new(source),
-    })
+    Ok(archive)
 }
 
 /// Copies a binary without its symbols.

@@ -10,6 +10,7 @@ mod unpacked;
 
 pub use error::ImageError;
 pub use injected_bugs::load_with_injected_bugs;
+pub(crate) use katazuke::katazuke_archive;
 pub use katazuke::{
     BuildProfile, binary_dir, binary_dir_for, build_katazuke, host_tuple, load_katazuke,
     load_program, run_build, strip,
@@ -17,6 +18,7 @@ pub use katazuke::{
 pub use mysql::debian::extract as extract_debian_packages;
 pub use mysql::{MysqlImage, mysql_root};
 pub use release::Release;
+pub(crate) use unpacked::import_archives;
 pub use unpacked::{UnpackedImages, unpack_images};
 
 /// mysqld and its client.

@@ -53,7 +53,7 @@ fn unpack(
     remove_folder(&work)?;
     create_folder(&work)?;
     let pause = pause_archive(&programs.pause, &work)?;
-    import(&work, &[&[pause], mysql].concat())?;
+    import_archives(&work, &[&[pause], mysql].concat())?;
     rename(&work.join("root"), root)?;
     Ok(remove_folder(&work)?)
 }
@@ -86,8 +86,9 @@ fn pause_archive(pause: &Path, folder: &Path) -> Result<PathBuf, ImageError> {
     Ok(archive)
 }
 
-/// Imports the archives with a temporary containerd, whose mounts are hidden from the host.
-fn import(folder: &Path, archives: &[PathBuf]) -> Result<(), ImageError> {
+/// Imports the archives into `folder/root` with a temporary containerd, whose mounts are hidden
+/// from the host.
+pub(crate) fn import_archives(folder: &Path, archives: &[PathBuf]) -> Result<(), ImageError> {
     let socket = folder.join("s");
     let log = folder.join("log");
     let config = folder.join("containerd.toml");

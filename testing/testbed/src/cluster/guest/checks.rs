@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use crate::cluster::layout::API_SERVICE_ADDRESS;
 use crate::cluster::up::{Artifacts, up_with};
@@ -10,21 +9,20 @@ use crate::cluster::{
     Cluster, ClusterError, ExistingClusterPolicy, HostSnapshot, Node, UpOptions, cgroup, down,
     leftovers, limit_memory, limit_write_iops, process,
 };
+use crate::harness::HarnessError;
 use crate::host::{Progress, prepare_kernel, read, rename, run, succeeds, write};
 use crate::image::MYSQL;
 
+use super::database::check_database;
+use super::expect::{check, wait_for};
 use super::{GUEST_PARAMETER, PASSED, failure};
 
 const POD: &str = include_str!("pod.yaml");
-const WAIT_TIMEOUT: Duration = Duration::from_mins(3);
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Runs every check and prints a line for each. Refuses to run outside the guest.
-pub fn run_checks() -> Result<(), ClusterError> {
+pub fn run_checks() -> Result<(), HarnessError> {
     if !read(Path::new("/proc/cmdline"))?.contains(GUEST_PARAMETER) {
-        return Err(failure(
-            "this machine is not the test guest; omit --in-guest",
-        ));
+        return Err(failure("this machine is not the test guest; omit --in-guest").into());
     }
     check_environment()?;
     check_unusable_cgroups()?;
@@ -32,6 +30,7 @@ pub fn run_checks() -> Result<(), ClusterError> {
     prepare_kernel()?;
     let before = HostSnapshot::take()?;
     let cluster = start_cluster()?;
+    check_database(&cluster, Path::new("/deploy"))?;
     let node = cluster.node("kz-1")?;
     let ticker = check_pod(&cluster)?;
     check_freeze(&node, ticker)?;
@@ -236,26 +235,4 @@ impl Ticker {
     fn cgroup_file(self, name: &str) -> Result<String, ClusterError> {
         Ok(read(&cgroup::of_process(self.pid, "memory")?.join(name))?)
     }
-}
-
-fn check(expectation: &str, holds: bool) -> Result<(), ClusterError> {
-    if !holds {
-        return Err(failure(format!("expected: {expectation}")));
-    }
-    println!("ok: {expectation}");
-    Ok(())
-}
-
-fn wait_for<T>(expectation: &str, probe: impl Fn() -> Option<T>) -> Result<T, ClusterError> {
-    let deadline = Instant::now() + WAIT_TIMEOUT;
-    while Instant::now() < deadline {
-        if let Some(value) = probe() {
-            println!("ok: {expectation}");
-            return Ok(value);
-        }
-        std::thread::sleep(POLL_INTERVAL);
-    }
-    Err(failure(format!(
-        "expected within {WAIT_TIMEOUT:?}: {expectation}"
-    )))
 }

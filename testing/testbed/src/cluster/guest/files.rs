@@ -5,10 +5,12 @@ use std::process::Command;
 
 use crate::cluster::ClusterError;
 use crate::host::{
-    Progress, build_if_missing, cache_folder, download_package, hash_inputs, local_kube,
-    remove_file, remove_folder, rename, run, write,
+    LocalKube, Progress, build_if_missing, cache_folder, download_package, hash_inputs, local_kube,
+    project_root, read, remove_file, remove_folder, rename, run, write,
 };
-use crate::image::{MysqlImage, unpack_images};
+use crate::image::{
+    BuildProfile, MysqlImage, build_katazuke, import_archives, katazuke_archive, unpack_images,
+};
 use crate::workload::xtask_binary;
 
 use super::failure;
@@ -55,14 +57,15 @@ fn kernel_package() -> Result<String, ClusterError> {
         })
 }
 
-/// Creates a sparse ext4 image in `folder` with xtask and one node's container images.
+/// Creates a sparse ext4 image in `folder` with xtask, the manifests and one node's images.
 pub(super) fn root_disk(folder: &Path, progress: &Progress) -> Result<PathBuf, ClusterError> {
     let programs = local_kube(progress)?;
     let tree = folder.join("tree");
     let disk = folder.join("disk.img");
     remove_folder(&tree)?;
     remove_file(&disk)?;
-    unpack_images(&programs, &[MysqlImage::V9_7], progress)?.copy_to(&tree.join("images"))?;
+    write_images(&programs, &tree.join("images"), progress)?;
+    write_manifests(&tree.join("deploy"))?;
     write(&tree.join("test.sh"), TEST)?;
     for (file, path) in [
         ("cache-path", cache_folder()),
@@ -79,4 +82,29 @@ pub(super) fn root_disk(folder: &Path, progress: &Progress) -> Result<PathBuf, C
         .arg("8G"))?;
     remove_folder(&tree)?;
     Ok(disk)
+}
+
+/// Creates a containerd root with every image, because an import is slow under emulation.
+fn write_images(
+    programs: &LocalKube,
+    root: &Path,
+    progress: &Progress,
+) -> Result<(), ClusterError> {
+    build_katazuke(BuildProfile::Debug)?;
+    let work = root.with_file_name("work");
+    unpack_images(programs, &[MysqlImage::V9_7], progress)?.copy_to(&work.join("root"))?;
+    import_archives(&work, &[katazuke_archive(BuildProfile::Debug, &work)?])?;
+    rename(&work.join("root"), root)?;
+    Ok(remove_folder(&work)?)
+}
+
+/// Copies `deploy/`, with one operator Pod instead of two.
+fn write_manifests(folder: &Path) -> Result<(), ClusterError> {
+    run(Command::new("cp")
+        .arg("--recursive")
+        .arg(project_root().join("deploy"))
+        .arg(folder))?;
+    let operator = folder.join("30-operator.yaml");
+    let manifest = read(&operator)?.replace("replicas: 2", "replicas: 1");
+    Ok(write(&operator, manifest)?)
 }

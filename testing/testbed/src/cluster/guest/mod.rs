@@ -1,7 +1,9 @@
-//! Tests the local cluster on cgroup v2 in a QEMU guest with Debian's kernel and
-//! systemd. `files` and `qemu` run on the host, `checks` in the guest.
+//! Tests Katazuke and the local cluster on cgroup v2, in a QEMU guest with Debian's kernel and
+//! systemd. `files` and `qemu` run on the host, and the other modules in the guest.
 
 mod checks;
+mod database;
+mod expect;
 mod files;
 mod qemu;
 

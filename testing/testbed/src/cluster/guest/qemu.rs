@@ -76,7 +76,7 @@ fn has_kvm() -> bool {
 
 fn command(kernel: &Path, disk: &Path, console: &Path) -> Command {
     let mut qemu = command_killed_with_parent(PROGRAM);
-    qemu.args(["-nodefaults", "-no-reboot", "-m", "3G"])
+    qemu.args(["-nodefaults", "-no-reboot", "-m", "4G"])
         .args(["-nic", "none", "-display", "none"])
         .arg("-kernel")
         .arg(kernel.join("vmlinuz"))

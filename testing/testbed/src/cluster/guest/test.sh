@@ -1,6 +1,6 @@
 #!/bin/bash
 # The guest's only systemd service.
-set -eu
+set -euo pipefail
 export KATAZUKE_LOCAL_CLUSTER=/cluster HOME=/tmp
 
 fallocate --length 256M /swap
@@ -9,9 +9,10 @@ mkswap --quiet /swap
 swapon /swap
 
 # As the only process of a scope, so that systemd removes the cgroup that `up`
-# would return to.
-if ! systemd-run --quiet --scope /xtask cgroup-v2-test --in-guest; then
+# would return to. The pipe makes xtask print whole lines, which the host reads.
+if ! systemd-run --quiet --scope /xtask cgroup-v2-test --in-guest 2>&1 | cat; then
     tail --lines 60 /cluster/logs/*.log /cluster/nodes/*/log/*.log > /dev/console || true
+    tail --lines 300 /cluster/nodes/*/pod-logs/*/*/*.log > /dev/console || true
 fi
 # Waits until the serial port has sent all output.
 stty --file /dev/ttyS1 sane
