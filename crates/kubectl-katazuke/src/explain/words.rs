@@ -65,6 +65,8 @@ fn describe_command(command: &str) -> Option<&'static str> {
         "CommitEmpty" => "commit empty transactions on",
         "Enforce" => "apply the HA record on",
         "PutBack" => "revert changed settings on",
+        "UnblockApplier" => "end the client sessions that block the applier on",
+        "Warm" => "warm up the buffer pool of",
         _ => return None,
     })
 }
