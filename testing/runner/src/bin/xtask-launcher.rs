@@ -13,7 +13,7 @@ use host::{
 use runner::warn_about_disk_space;
 
 /// The peak disk use of a first run (docs/performance.md), rounded up.
-const DEMO_GIB: u128 = 10;
+const DEMO_GIB: u128 = 11;
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
