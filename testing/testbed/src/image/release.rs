@@ -96,6 +96,9 @@ impl Release {
         run_build(
             build_command(&source, BuildProfile::Debug)
                 .arg("--locked")
+                // The copied dependencies fit only the profiles of the checkout's manifest.
+                .arg("--config")
+                .arg(project_root().join("Cargo.toml"))
                 .env("CARGO_TARGET_DIR", &target)
                 .env("CARGO_BUILD_BUILD_DIR", &target)
                 .env("CARGO_INCREMENTAL", "0"),
