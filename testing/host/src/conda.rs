@@ -47,6 +47,11 @@ pub fn conda_environment(
 
 /// Returns the prefix of an environment with the server and clients of a MySQL series.
 pub fn conda_mysql(series: &str, progress: &Progress) -> Result<PathBuf, HostError> {
+    if !has_micromamba() {
+        return Err(HostError::NoMicromamba {
+            needed_for: "this test of MySQL",
+        });
+    }
     let [server, client] = conda_mysql_packages(series);
     conda_environment("mysql", &[&server, &client], progress)
 }

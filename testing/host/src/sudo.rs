@@ -7,14 +7,7 @@ use super::run::is_installed;
 
 /// Settings that downloads depend on, in either case. A value may contain a password, so the
 /// command refers to the variable.
-const NETWORK_VARIABLES: [&str; 6] = [
-    "GOPROXY",
-    "HTTPS_PROXY",
-    "HTTP_PROXY",
-    "NO_PROXY",
-    "SSL_CERT_DIR",
-    "SSL_CERT_FILE",
-];
+const NETWORK_VARIABLES: [&str; 4] = ["GOPROXY", "HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
 
 /// The end of an error message, with the command on a line of its own.
 pub fn advice_to_run_as_root() -> String {
@@ -54,8 +47,8 @@ fn env_command(
 ) -> String {
     let mut words = vec!["env PATH=\"$PATH\"".to_owned()];
     for (name, value) in variables {
-        // rustup sets RUSTUP_HOME for the programs that it starts.
-        if name == "RUSTUP_HOME" || name.starts_with("KATAZUKE_") {
+        // rustup sets RUSTUP_HOME and Cargo sets SSL_CERT_*, so the user's shell may lack them.
+        if name == "RUSTUP_HOME" || name.starts_with("SSL_CERT_") || name.starts_with("KATAZUKE_") {
             words.push(format!("{name}={}", quote(&value)));
         } else if NETWORK_VARIABLES.contains(&name.to_uppercase().as_str()) {
             words.push(format!("{name}=\"${name}\""));
@@ -86,6 +79,7 @@ mod tests {
             ("CARGO_HOME", "/a b/.cargo"),
             ("RUSTUP_HOME", "/a b/.rustup"),
             ("KATAZUKE_KUBERNETES", "1.32"),
+            ("SSL_CERT_DIR", "/certs"),
             ("https_proxy", "user:password@proxy.example"),
         ];
         let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
@@ -93,7 +87,7 @@ mod tests {
         assert_eq!(
             env_command(variables.into_iter(), "/a b/target", &arguments),
             "env PATH=\"$PATH\" RUSTUP_HOME='/a b/.rustup' KATAZUKE_KUBERNETES=1.32 \
-             https_proxy=\"$https_proxy\" CARGO_TARGET_DIR='/a b/target' \
+             SSL_CERT_DIR=/certs https_proxy=\"$https_proxy\" CARGO_TARGET_DIR='/a b/target' \
              cargo xtask test --step 'it'\\''s $x' ''"
         );
     }

@@ -30,7 +30,7 @@ use step::{OnFailure, Step};
 /// Also tells the end-to-end tests which series to use.
 const MYSQL_VARIABLE: &str = "KATAZUKE_MYSQL";
 
-/// Run the tests that need no root, CI's tests with --ci, or all tests with --full.
+/// Run a short selection that needs no root, CI's tests with --ci, or all tests with --full.
 #[derive(Debug, clap::Parser)]
 #[command(bin_name = "cargo xtask test")]
 pub struct Arguments {
@@ -46,7 +46,7 @@ pub struct Arguments {
     #[arg(long, conflicts_with = "list")]
     fetch: bool,
     /// The MySQL series for the mysqld, conformance and end-to-end tests.
-    #[arg(long, value_parser = ["9.7", "8.4"], default_value = "9.7", env = MYSQL_VARIABLE)]
+    #[arg(long, value_name = "SERIES", value_parser = ["9.7", "8.4"], default_value = "9.7", env = MYSQL_VARIABLE)]
     mysql: String,
 }
 
@@ -54,14 +54,14 @@ pub struct Arguments {
 #[derive(Debug, thiserror::Error)]
 pub enum TestRunError {
     #[error(
-        "the selected tiers have no step `{0}`; --ci --list shows their steps, and --full adds more"
+        "the selection has no step `{0}`; add --full if CI omits that step, or see the names with --ci --list"
     )]
     UnknownStep(String),
     #[error("failed to identify the source tree; stored results need a Git checkout: {0}")]
     SourceHash(HostError),
     #[error("the source tree has changed since the run started")]
     SourceChanged,
-    #[error("no test ran, because the set-up failed")]
+    #[error("failed to prepare the tests")]
     Setup(#[source] StepError),
     #[error(transparent)]
     Host(#[from] HostError),

@@ -9,7 +9,7 @@ use super::tier::{Machine, Scope, Tier};
 #[derive(Debug, clap::Args)]
 pub(super) struct Selection {
     /// Run CI's selection of only this tier; may be repeated.
-    #[arg(long = "tier", value_enum)]
+    #[arg(long = "tier", value_name = "TIER", value_enum)]
     tiers: Vec<Tier>,
     /// Run CI's selection of all tiers. Needs root and micromamba.
     #[arg(long, conflicts_with = "full")]

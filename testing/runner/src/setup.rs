@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use host::{
-    Needs, Progress, check_platform, check_prerequisites, conda_mysql, has_micromamba,
+    Needs, Progress, check_platform, check_prerequisites, conda_mysql, has_micromamba, local_kube,
     prebuilt_kubernetes, project_root,
 };
 use nix::sys::statvfs::statvfs;
@@ -50,7 +50,9 @@ pub(super) fn prepare(
     let mut tiers = BTreeSet::new();
     for (tier, step) in steps.iter().filter(|(tier, _)| !tier.needs_only_rust()) {
         if *tier == Tier::Apiserver {
-            prebuilt_kubernetes(&Progress::stderr())?;
+            if prebuilt_kubernetes(&Progress::stderr())?.is_none() {
+                local_kube(&Progress::stderr())?;
+            }
         } else if is_default(step) {
             conda_mysql(mysql, &Progress::stderr())?;
         } else {
