@@ -52,21 +52,17 @@ const QUICK_AGENT_TESTS: Filters = &[
 ];
 
 /// One test per capability of the operator. The demo covers failover, switchover and the proxy.
-/// These mostly wait and stay within their namespaces, so two run at a time.
-const PAIRED_CLUSTER_TESTS: Filters = &[
+const QUICK_CLUSTER_TESTS: Filters = &[
     "backup::restores_a_dropped_table",
     "consistency::cascading_delete_is_repaired",
+    "dashboard::follows_a_cluster_through_a_failover",
     "diagnostics::a_setting_that_mysqld_refuses",
+    "mysql_image::",
     "field_ownership::w4_a_field_that_another_manager_takes_is_yielded_or_reclaimed",
+    "in_use::eviction_waits_for_lagging_replicas",
+    "real_clients::",
     "standby::moves_8_4_in_by_clone",
     "users::",
-];
-/// These cordon a node, stop the operator or need both cores.
-const SERIAL_CLUSTER_TESTS: Filters = &[
-    "dashboard::follows_a_cluster_through_a_failover",
-    "in_use::eviction_waits_for_lagging_replicas",
-    "mysql_image::",
-    "real_clients::",
 ];
 
 /// Too slow for CI, but also run under the production profile.
@@ -218,19 +214,12 @@ fn added_by_ci(tier: Tier) -> Vec<Step> {
             10,
             tests("e2e", &["protection::"], 2, Fixture::None),
         )],
-        Tier::Cluster => vec![
-            step(
-                "production profile: paired",
-                30,
-                production(PAIRED_CLUSTER_TESTS, 2),
-            ),
-            step(
-                "production profile: serial",
-                30,
-                production(SERIAL_CLUSTER_TESTS, 1),
-            ),
-        ],
-        Tier::Install => vec![step("Helm release", 15, production(&["helm::"], 1))],
+        Tier::Cluster => vec![step(
+            "production profile",
+            30,
+            production(QUICK_CLUSTER_TESTS),
+        )],
+        Tier::Install => vec![step("Helm release", 15, production(&["helm::"]))],
         Tier::Demo => vec![step("demo on MySQL 9.7", 60, Xtask("demo"))],
         Tier::Drills => vec![step("isolated primary", 60, Xtask("e2e --scenario 6"))],
         Tier::Upgrade | Tier::CgroupV2 | Tier::Nightly => Vec::new(),
@@ -272,7 +261,7 @@ fn full(tier: Tier) -> Vec<Step> {
             step(
                 "slow production tests",
                 20,
-                production(SLOW_PRODUCTION_TESTS, 1),
+                production(SLOW_PRODUCTION_TESTS),
             ),
             step("invalid specs and scaling", 30, e2e(&["cluster::"], 1)),
             step("deletion", 30, e2e(&["deletion::"], 1)),
@@ -386,8 +375,8 @@ fn e2e(filters: Filters, threads: u8) -> Action {
 }
 
 /// End-to-end tests under the production profile.
-fn production(filters: Filters, threads: u8) -> Action {
-    tests("e2e", filters, threads, Fixture::Cluster("production"))
+fn production(filters: Filters) -> Action {
+    tests("e2e", filters, 1, Fixture::Cluster("production"))
 }
 
 #[cfg(test)]
