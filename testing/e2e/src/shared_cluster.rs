@@ -72,11 +72,28 @@ impl SharedCluster {
         });
         wait_until_no_problems(cluster);
         *passed_tests += 1;
-        if *passed_tests == self.module_source.matches("SHARED.run(").count() {
+        if *passed_tests >= self.selected_tests() {
             let uid = cluster.uid();
             cluster.delete();
             cluster.assert_no_leftovers(&uid, false);
             *slot = None;
+        }
+    }
+
+    /// The number of the cluster's tests that the command line names, or else of all its tests. A
+    /// cluster that waited for an unselected test would slow down all later modules.
+    fn selected_tests(&self) -> usize {
+        let tests = self.module_source.split("test]\nfn ");
+        let tests: Vec<_> = tests.filter(|it| it.contains("SHARED.run(")).collect();
+        let is_named = |test: &str| {
+            std::env::args().any(|filter| {
+                let name = filter.rsplit("::").next().unwrap_or_default();
+                !name.is_empty() && test.starts_with(name)
+            })
+        };
+        match tests.iter().filter(|it| is_named(it)).count() {
+            0 => tests.len(),
+            named => named,
         }
     }
 }
