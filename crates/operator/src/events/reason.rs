@@ -140,6 +140,8 @@ pub enum EventReason {
     FieldTaken,
     /// The operator reverted a change to a field that no other manager owns.
     FieldPutBack,
+    /// A Secret had an address that was generated in another namespace.
+    AddressCorrected,
     /// An object is being updated in a loop.
     ReconcileUnstable,
     /// The operator reverted a change to an enforced MySQL variable.
@@ -299,6 +301,7 @@ impl EventReason {
             | Self::FieldConflict
             | Self::FieldTaken
             | Self::FieldPutBack
+            | Self::AddressCorrected
             | Self::ReconcileUnstable
             | Self::SettingPutBack
             | Self::SpecRefused

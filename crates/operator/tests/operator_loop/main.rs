@@ -11,6 +11,7 @@ mod adoption;
 mod api_load;
 mod backups;
 mod clusters;
+mod copied_secrets;
 mod crashes;
 mod crd_schema;
 mod differences;

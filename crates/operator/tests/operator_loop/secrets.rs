@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 
 use crate::clusters::{
@@ -17,6 +18,21 @@ const REPAIR_TIMEOUT: Duration = Duration::from_secs(5);
 
 fn get(env: &TestEnv, plural: &str, name: &str) -> Value {
     env.api.get(plural, NAMESPACE, name).unwrap_or_default()
+}
+
+/// The value of a key, or an empty string.
+pub(crate) fn secret_text(env: &TestEnv, name: &str, key: &str) -> String {
+    let encoded = get(env, "secrets", name)["data"][key].clone();
+    let bytes: ByteString = serde_json::from_value(encoded).unwrap_or_default();
+    String::from_utf8(bytes.0).unwrap()
+}
+
+/// The concatenated messages of the cluster's warnings with this reason.
+pub(crate) fn warning_messages(env: &TestEnv, reason: &str) -> String {
+    let status = env.status("shop");
+    let warnings = status["warnings"].as_array().into_iter().flatten();
+    let matching = warnings.filter(|warning| warning["reason"] == reason);
+    matching.filter_map(|it| it["message"].as_str()).collect()
 }
 
 fn owner(env: &TestEnv, plural: &str, name: &str) -> Value {

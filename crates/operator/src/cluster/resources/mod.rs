@@ -52,6 +52,7 @@ use pods::placement::placement_warnings;
 use pods::reconcile_pods;
 use proxy::Proxy;
 use report::{Reporter, all_conditions, all_warnings};
+use secrets::addresses::reconcile_addresses;
 use secrets::references::{MissingSecret, find_missing_secrets};
 use secrets::source::active_source;
 use secrets::{Secrets, references};
@@ -141,6 +142,7 @@ impl ResourceReconciler {
         let _permit = context.reconcile_permits.acquire().await.ok()?;
         let started_at = Instant::now();
 
+        let (address_warnings, address_errors) = reconcile_addresses(pass).await;
         let last = self.reporter.last_report();
         let events = self.pending_reasons.messages();
         let Some(mut review) = self.reviewer.review(pass, last, events, shared).await else {
@@ -165,6 +167,8 @@ impl ResourceReconciler {
             errors.extend(review_storage_class(pass, spec).await.err());
             self.proxy.review(pass, spec);
         }
+        errors.extend(address_errors);
+        review.warnings.extend(address_warnings);
         context
             .metrics
             .reconcile_duration

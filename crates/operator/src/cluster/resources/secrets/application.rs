@@ -174,7 +174,7 @@ fn trimmed_value(secret: &Secret, key: &str) -> Option<String> {
 }
 
 /// Splits `mysql://user:password@host:port/database` into account, address and database.
-fn split_uri(uri: &str) -> Option<(&str, &str, &str)> {
+pub(super) fn split_uri(uri: &str) -> Option<(&str, &str, &str)> {
     let (account, rest) = uri.strip_prefix("mysql://")?.split_once('@')?;
     let (address, database) = rest.split_once('/')?;
     Some((account, address, database))

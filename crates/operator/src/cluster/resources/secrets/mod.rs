@@ -1,6 +1,7 @@
 //! Reconciles a cluster's Secrets in order, and reads and creates them. Secrets of other clusters
 //! are neither used nor overwritten. Contents must not be logged.
 
+pub(super) mod addresses;
 mod application;
 pub(super) mod references;
 pub(super) mod source;
