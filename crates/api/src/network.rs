@@ -82,4 +82,10 @@ pub struct TlsSpec {
     /// Secret with your own server certificate in tls.crt, tls.key and ca.crt, as cert-manager writes it. The certificate must cover *.<name>.<namespace>.svc and <name>-primary.<namespace>.svc.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_name: Option<String>,
+    /// Increase this number to replace the cluster's CA. The new CA is added to ca.crt, but is not used until caRotationConfirmed has the same value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ca_rotation: Option<u32>,
+    /// Set this to the value of caRotation once clients have loaded the new ca.crt. The cluster then switches to the new CA, and stops trusting the old CA.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ca_rotation_confirmed: Option<u32>,
 }

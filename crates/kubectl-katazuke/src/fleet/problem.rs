@@ -230,7 +230,10 @@ fn warning_advice(warning: &ClusterWarning) -> Advice {
             (Level::Warning, Runbook::DiskFilling)
         }
         "ConnectionsExhausted" => (Level::Warning, Runbook::ConnectionsExhausted),
-        "ServerCertificateExpiring" => (Level::Warning, Runbook::CertificateEnding),
+        "CaRotationInProgress" => (Level::Notice, Runbook::CertificateEnding),
+        "CaRotationBlocked" | "CaRotationNeedsConfirmation" | "ServerCertificateExpiring" => {
+            (Level::Warning, Runbook::CertificateEnding)
+        }
         "AgentOutdated"
         | "InstancesShareZone"
         | "ProxyUpdatePending"

@@ -43,7 +43,7 @@ pub struct AgentAddress {
 #[derive(Clone)]
 pub(super) struct AgentConnector {
     pub(super) dialer: Arc<dyn Dialer>,
-    pub(super) tls: Arc<ClientConfig>,
+    pub(super) tls: watch::Receiver<Arc<ClientConfig>>,
     pub(super) pacer: ConnectionPacer,
     /// The longest interval between frames that the agent may use.
     pub(super) heartbeat: Duration,
@@ -173,7 +173,7 @@ async fn watch_with_reconnect(
     let mut has_timed_out = false;
     loop {
         let dialer = &*connector.dialer;
-        let tls = connector.tls.clone();
+        let tls = connector.tls.borrow().clone();
         let connecting = dial::connect(dialer, address.socket, &address.server_name, tls);
         let connected = connector
             .pacer

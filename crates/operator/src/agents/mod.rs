@@ -2,6 +2,7 @@
 //!
 //! The operator initiates every connection and checks that it is the leader before each command.
 
+mod identity;
 mod link;
 mod pacing;
 mod state_cache;
@@ -11,11 +12,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use dial::{DialError, Dialer, TlsCredentials};
+use dial::{DialError, Dialer};
 use katazuke_core::Ordinal;
 use leader::{CurrentTerm, NotLeader};
 use prometheus_client::metrics::gauge::Gauge;
-use rustls::ClientConfig;
 use serde::{Serialize, de::DeserializeOwned};
 use time::OffsetDateTime;
 use tokio::sync::{Notify, watch};
@@ -26,8 +26,11 @@ use wire::{
 };
 
 use crate::k8s::budget::{Priority, PriorityHandle};
-use crate::pki::{self, CertificateAndKey, PkiError};
+use crate::model::cluster_ca::ClusterCa;
+use crate::pki::PkiError;
 
+use identity::ClientIdentity;
+pub(crate) use identity::operator_tls_config;
 pub use link::AgentAddress;
 use link::{AgentConnector, AgentLink, LinkState};
 pub use pacing::ConnectionPacer;
@@ -122,13 +125,6 @@ pub enum AgentRequestError {
     Dial(#[from] DialError),
 }
 
-#[derive(Clone)]
-struct ClientIdentity {
-    ca: CertificateAndKey,
-    tls: Arc<ClientConfig>,
-    issued_at: OffsetDateTime,
-}
-
 pub struct AgentPool {
     links: BTreeMap<Ordinal, AgentLink>,
     identity: Option<ClientIdentity>,
@@ -187,7 +183,7 @@ impl AgentPool {
     pub(crate) fn sync_links(
         &mut self,
         addresses: BTreeMap<Ordinal, AgentAddress>,
-        ca: Option<&CertificateAndKey>,
+        ca: Option<&ClusterCa>,
         heartbeat: Duration,
         now: OffsetDateTime,
     ) -> Result<(), PkiError> {
@@ -198,8 +194,12 @@ impl AgentPool {
         if *self.hosts.borrow() != hosts {
             self.hosts.send_replace(hosts);
         }
-        let refreshed = ca.map_or(Ok(()), |ca| self.refresh_client_identity(ca, now));
-        let Some(tls) = self.identity.as_ref().map(|identity| identity.tls.clone()) else {
+        let refreshed = match (&mut self.identity, ca) {
+            (Some(identity), Some(ca)) => identity.refresh(ca, now),
+            (None, Some(ca)) => ClientIdentity::issue(ca, now).map(|it| self.identity = Some(it)),
+            (_, None) => Ok(()),
+        };
+        let Some(tls) = self.identity.as_ref().map(|it| it.tls.subscribe()) else {
             return refreshed;
         };
         self.links.retain(|ordinal, link| {
@@ -222,40 +222,6 @@ impl AgentPool {
             });
         }
         refreshed
-    }
-
-    /// Issues a new client certificate when the CA changes or half the lifetime has passed. This
-    /// closes all links. On error, the current identity and links are kept.
-    fn refresh_client_identity(
-        &mut self,
-        ca: &CertificateAndKey,
-        now: OffsetDateTime,
-    ) -> Result<(), PkiError> {
-        let is_current = |identity: &ClientIdentity| {
-            identity.ca == *ca && now < identity.issued_at + pki::OPERATOR_CERTIFICATE_VALIDITY / 2
-        };
-        if self.identity.as_ref().is_some_and(is_current) {
-            return Ok(());
-        }
-        let client = pki::issue_operator_certificate(ca, now)?;
-        let credentials = TlsCredentials {
-            ca: &ca.certificate,
-            certificate: &client.certificate,
-            key: &client.key,
-        };
-        let tls = dial::tls_client_config(credentials).map_err(|error| PkiError::Parse {
-            subject: "the cluster CA",
-            reason: error.to_string(),
-        })?;
-        // A link keeps its original TLS configuration, so it could never reconnect after the old
-        // certificate expires.
-        self.links.clear();
-        self.identity = Some(ClientIdentity {
-            ca: ca.clone(),
-            tls,
-            issued_at: now,
-        });
-        Ok(())
     }
 
     /// Returns each agent's current state. A pass must call this before reading the live HA record.

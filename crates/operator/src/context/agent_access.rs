@@ -11,9 +11,9 @@ use super::Caches;
 use crate::agents::AgentAddress;
 use crate::k8s::cache::ClusterKey;
 use crate::k8s::ownership::{is_created_by, is_trusted};
+use crate::model::cluster_ca::ClusterCa;
 use crate::model::ordinal::parse_ordinal;
-use crate::model::secrets::certificate_and_key;
-use crate::pki::{CertificateAndKey, InstanceName};
+use crate::pki::InstanceName;
 
 /// Returns the agent address of each Pod that belongs to the cluster and has an IP.
 pub(crate) fn agent_addresses(
@@ -50,8 +50,8 @@ pub(crate) fn agent_address(
 }
 
 /// Returns the cluster's CA, unless its Secret is not trusted.
-pub(crate) fn cached_ca(caches: &Caches, key: &ClusterKey, uid: &str) -> Option<CertificateAndKey> {
+pub(crate) fn cached_ca(caches: &Caches, key: &ClusterKey, uid: &str) -> Option<ClusterCa> {
     let name = manifests::names::ca_secret(&key.name);
     let secret = caches.secrets.get(key, &name)?;
-    certificate_and_key(&secret).filter(|_| is_trusted(&*secret, &[uid]))
+    ClusterCa::from_secret(&secret).filter(|_| is_trusted(&*secret, &[uid]))
 }

@@ -1,6 +1,7 @@
 //! State shared by the tasks of one cluster.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
 use katazuke_core::conditions::Condition;
@@ -55,6 +56,8 @@ pub struct ResourceReport {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CertificateExpiries {
     pub ca: Option<i64>,
+    /// The validity period of the certificate from `spec.tls.secretName`, while it is in use.
+    pub supplied: Option<Range<i64>>,
     /// Expiry of each instance's certificate, by instance name.
     pub instances: BTreeMap<String, i64>,
 }

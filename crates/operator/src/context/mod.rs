@@ -45,7 +45,7 @@ pub enum GameDayMode {
     Armed,
 }
 
-/// The time of day for maintenance windows. Tests derive it from virtual time.
+/// The time of day for maintenance windows and certificates. Tests derive it from virtual time.
 pub type WallClock = Arc<dyn Fn() -> jiff::Timestamp + Send + Sync>;
 
 pub struct Context {
@@ -85,6 +85,11 @@ impl Context {
         let cluster = self.caches.cluster(key);
         !self.caches.clusters.is_unreadable(key)
             && cluster.is_some_and(|it| disruption::holds_evictions(&it, (self.clock)()))
+    }
+
+    /// The time of day, in the type that certificates use.
+    pub(crate) fn certificate_time(&self) -> time::OffsetDateTime {
+        std::time::SystemTime::from((self.clock)()).into()
     }
 
     /// Queues an Event about `object`.

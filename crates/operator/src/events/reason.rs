@@ -163,6 +163,8 @@ pub enum EventReason {
     /// Reconciling the owned objects failed.
     ReconcileFailed,
     CertificateRenewed,
+    /// A step in the replacement of the cluster's CA.
+    CaRotation,
     /// A missing owned object was recreated.
     ObjectCreated,
     /// An owned object that is no longer needed was deleted.
@@ -244,6 +246,7 @@ impl EventReason {
             | Self::RowsRepaired
             | Self::DifferenceCleared
             | Self::CertificateRenewed
+            | Self::CaRotation
             | Self::DurabilityChanged
             | Self::MaintenancePostponed
             | Self::MaintenanceStarted

@@ -60,6 +60,8 @@ pub struct Metrics {
     pub write_gap_last: Family<ClusterLabels, SecondsGauge>,
     pub step_duration: PerClusterFamily<StepLabels, Histogram>,
     pub ca_expiry: Family<ClusterLabels, Gauge>,
+    pub server_certificate_expiry: Family<ClusterLabels, Gauge>,
+    pub server_certificate_lifetime: Family<ClusterLabels, Gauge>,
     pub certificate_expiry: PerClusterFamily<InstanceLabels, Gauge>,
     pub(crate) backup: BackupMetrics,
     pub field_conflicts: Family<ConflictLabels, Counter>,
@@ -168,6 +170,16 @@ impl Metrics {
                 r,
                 "cluster_authority_expiry_time_seconds",
                 "Expiry of the cluster CA, as Unix time",
+            ),
+            server_certificate_expiry: register(
+                r,
+                "cluster_server_certificate_expiry_time_seconds",
+                "Expiry of the certificate from spec.tls.secretName, as Unix time",
+            ),
+            server_certificate_lifetime: register(
+                r,
+                "cluster_server_certificate_lifetime_seconds",
+                "Length of the validity period of the certificate from spec.tls.secretName",
             ),
             ackers_removed: register(
                 r,
@@ -328,6 +340,8 @@ impl Metrics {
             write_gap_last,
             step_duration,
             ca_expiry,
+            server_certificate_expiry,
+            server_certificate_lifetime,
             certificate_expiry,
             refusals,
             backup,
@@ -369,6 +383,8 @@ impl Metrics {
             surplus_instances,
             unused_pvcs,
             ca_expiry,
+            server_certificate_expiry,
+            server_certificate_lifetime,
         ] {
             gauge.remove(cluster);
         }

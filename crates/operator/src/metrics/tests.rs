@@ -98,6 +98,8 @@ fn populate_all_families(metrics: &Metrics) {
         write_gap_last,
         step_duration,
         ca_expiry,
+        server_certificate_expiry,
+        server_certificate_lifetime,
         certificate_expiry,
         refusals,
         backup,
@@ -141,6 +143,8 @@ fn populate_all_families(metrics: &Metrics) {
         surplus_instances,
         unused_pvcs,
         ca_expiry,
+        server_certificate_expiry,
+        server_certificate_lifetime,
     ] {
         gauge.get_or_create(shop).set(1);
     }

@@ -1,6 +1,7 @@
 //! Interprets a cluster's Kubernetes objects for all controllers, without I/O.
 
 pub(crate) mod adoption;
+pub(crate) mod cluster_ca;
 pub(crate) mod disruption;
 pub(crate) mod earlier_volumes;
 pub(crate) mod first_volumes;

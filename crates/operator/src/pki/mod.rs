@@ -6,6 +6,7 @@ pub(crate) mod supplied;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::ops::Range;
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
@@ -18,7 +19,7 @@ use x509_parser::extensions::GeneralName;
 const CA_VALIDITY: Duration = Duration::days(3650);
 /// Validity of instance and game day certificates. They are renewed after two thirds of it.
 const CERTIFICATE_VALIDITY: Duration = Duration::days(90);
-/// Validity of the operator's client certificate. It is renewed after two thirds of it.
+/// Validity of the operator's client certificate. It is renewed after half of it.
 pub(crate) const OPERATOR_CERTIFICATE_VALIDITY: Duration = Duration::days(7);
 /// Certificates are backdated by this much to tolerate clock skew between nodes.
 const CLOCK_TOLERANCE: Duration = Duration::minutes(10);
@@ -247,6 +248,8 @@ pub enum RenewalReason {
     NamesChanged,
     /// Two thirds of the validity period have passed.
     Due,
+    /// It was issued while the clock was ahead.
+    NotYetValid,
 }
 
 /// Returns why a stored certificate must be reissued at `now`, if it must.
@@ -259,7 +262,7 @@ pub fn renewal_reason(
     let Some((issued, trusted)) = stored else {
         return Some(RenewalReason::Missing);
     };
-    if trusted != ca {
+    if !is_signer_of(ca, trusted) {
         return Some(RenewalReason::CaChanged);
     }
     let Ok(parsed) = parse_certificate(&issued.certificate) else {
@@ -271,7 +274,29 @@ pub fn renewal_reason(
     if parsed.names != names.iter().cloned().collect() {
         return Some(RenewalReason::NamesChanged);
     }
+    // If the CA is not valid yet either, this clock may be behind, and a new certificate could
+    // already have expired.
+    if now < parsed.not_before && future_start(ca, now).is_none() {
+        return Some(RenewalReason::NotYetValid);
+    }
     is_renewal_due(parsed.not_before, parsed.not_after, now).then_some(RenewalReason::Due)
+}
+
+/// Whether `ca` signed the certificate that is stored with `bundle`, which starts with its signer.
+pub(crate) fn is_signer_of(ca: &str, bundle: &str) -> bool {
+    bundle.starts_with(ca.trim_end())
+}
+
+/// Returns the start of the validity period if it is after `now`.
+pub(crate) fn future_start(certificate: &str, now: OffsetDateTime) -> Option<OffsetDateTime> {
+    let start = parse_certificate(certificate).ok()?.not_before;
+    (now < start).then_some(start)
+}
+
+/// Returns the validity period as Unix times.
+pub(crate) fn validity(certificate: &str) -> Option<Range<i64>> {
+    let parsed = parse_certificate(certificate).ok()?;
+    Some(parsed.not_before.unix_timestamp()..parsed.not_after.unix_timestamp())
 }
 
 pub fn expiry(certificate: &str) -> Result<OffsetDateTime, PkiError> {

@@ -3,19 +3,18 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use dial::{Connection, DialError, TlsCredentials};
+use dial::{Connection, DialError};
 use http::StatusCode;
 use kube::ResourceExt;
 use manifests::labels;
-use time::OffsetDateTime;
 use wire::sql_object::{Operation, PATH, Request, Response, Sensitive};
 
 use super::readiness::{Problem, Reason};
 use super::resource::SqlResource;
+use crate::agents::operator_tls_config;
 use crate::context::Context;
 use crate::context::agent_access::{agent_address, cached_ca};
 use crate::k8s::cache::ClusterKey;
-use crate::pki;
 
 /// The agent completes a request that takes longer, and the retry finds it done.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
@@ -141,18 +140,10 @@ impl<'a> AgentConnections<'a> {
             .ok_or_else(|| Problem::postponed(&format!("Pod {instance} is not running")))?;
         let ca = cached_ca(caches, key, cluster_uid)
             .ok_or_else(|| Problem::postponed("the cluster's CA Secret is not usable"))?;
-        let client = pki::issue_operator_certificate(&ca, OffsetDateTime::now_utc())
+        let tls = operator_tls_config(&ca.signer, &ca.bundle(), self.context.certificate_time())
             .map_err(|error| Problem::postponed(&error.to_string()))?;
-        let connecting = async {
-            let tls = dial::tls_client_config(TlsCredentials {
-                ca: &ca.certificate,
-                certificate: &client.certificate,
-                key: &client.key,
-            })?;
-            let dialer = &*self.context.dialer;
-            dial::connect(dialer, address.socket, &address.server_name, tls).await
-        };
-        let connected = connecting.await;
+        let dialer = &*self.context.dialer;
+        let connected = dial::connect(dialer, address.socket, &address.server_name, tls).await;
         connected.map_err(|error| request_problem(instance, &error))
     }
 }

@@ -10,6 +10,7 @@
 mod adoption;
 mod api_load;
 mod backups;
+mod certificates;
 mod clusters;
 mod copied_secrets;
 mod crashes;

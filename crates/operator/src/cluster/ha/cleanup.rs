@@ -12,7 +12,6 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{Api, ResourceExt};
 use manifests::labels;
 use serde_json::json;
-use time::OffsetDateTime;
 use tokio::time::Instant;
 
 use super::act::pvcs::{GTIDS_BYTES_MAX, annotate_pvc};
@@ -102,7 +101,7 @@ impl PostDeletionCleanup {
         let caches = &self.context.caches;
         let ca = cached_ca(caches, &self.key, &self.uid);
         let desired = agent_addresses(caches, &self.key, &self.uid);
-        let now = OffsetDateTime::now_utc();
+        let now = self.context.certificate_time();
         let heartbeat = Duration::from_millis(wire::HEARTBEAT_MILLISECONDS);
         if let Err(error) = self.agents.sync_links(desired, ca.as_ref(), heartbeat, now) {
             tracing::info!(%error, "failed to set up TLS for agent connections");

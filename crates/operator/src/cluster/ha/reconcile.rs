@@ -11,7 +11,6 @@ use api::MySQLCluster;
 use katazuke_core::record::Ordinal;
 use katazuke_core::replication::disruption::advise_budget;
 use katazuke_core::{Classified, Plan, Situation, judge_classified, plan_classified};
-use time::OffsetDateTime;
 use tokio::time::Instant;
 use tracing::Instrument;
 
@@ -157,7 +156,7 @@ impl HaReconciler {
         } = &self.cluster;
         let ca = cached_ca(&context.caches, key, uid);
         let desired = agent_addresses(&context.caches, key, uid);
-        let now = OffsetDateTime::now_utc();
+        let now = context.certificate_time();
         let heartbeat = heartbeat_interval(cached.spec.failover.silence_seconds);
         self.agents.set_settings(&cached.spec);
         if let Err(error) = self.agents.sync_links(desired, ca.as_ref(), heartbeat, now) {

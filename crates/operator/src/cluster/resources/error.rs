@@ -85,6 +85,20 @@ pub(super) enum ReconcileError {
         namespace: String,
         since: time::OffsetDateTime,
     },
+    /// Either the CA's dates or the operator's clock are wrong, and the operator cannot tell which.
+    #[error(
+        "the CA certificate in Secret {secret} is not valid until {day} {hour:02}:{minute:02} \
+         UTC, so TLS connections can fail. Check the clock of the operator's node. If it is \
+         correct, replace the CA: kubectl -n {namespace} delete secret {secret}",
+        day = start.date(),
+        hour = start.hour(),
+        minute = start.minute()
+    )]
+    CaNotYetValid {
+        secret: String,
+        namespace: String,
+        start: time::OffsetDateTime,
+    },
     #[error(
         "Secret {secret} is missing keys ({k}) that the operator cannot restore, so the \
          cluster's Pods cannot start. Add the values that the application uses. To discard the \
@@ -250,6 +264,7 @@ impl ReconcileError {
             | Self::InvalidSourceSecret { .. }
             | Self::ServerCertificatePending { .. }
             | Self::CaExpired { .. }
+            | Self::CaNotYetValid { .. }
             | Self::MissingSecretKeys { .. }
             | Self::MissingUserSecretKeys { .. }
             | Self::InvalidSecretValue { .. }
@@ -268,7 +283,7 @@ impl ReconcileError {
             Self::StorageClassMissing { .. } => "StorageClassMissing",
             Self::StorageClassUnknown { .. } => "StorageClassUnknown",
             Self::SettingsWait { .. } => "SettingsWait",
-            Self::Certificate { .. } => "CertificateFailed",
+            Self::Certificate { .. } | Self::CaNotYetValid { .. } => "CertificateFailed",
             Self::InvalidServerCertificate { .. } => "ServerCertificateInvalid",
             Self::InvalidSourceSecret { .. } => "SourceSecretInvalid",
             Self::ServerCertificatePending { .. } => "ServerCertificatePending",

@@ -271,6 +271,7 @@ impl ResourceReconciler {
         conditions.extend(self.growth.condition(&pass.resource.spec));
         let mut warnings = all_warnings(pass, review.warnings);
         warnings.extend(placement_warnings(pass, self.reporter.last_report()));
+        warnings.extend(self.secrets.ca_rotation.warning.clone());
         warnings.extend(self.growth.warnings());
         warnings.extend_from_slice(self.proxy.warnings());
         ResourceReport {
@@ -308,6 +309,7 @@ impl ResourceReconciler {
             .map(ReconcileError::retry_delay)
             .chain(polls.then_some(references::POLL_INTERVAL))
             .chain(self.pending_reasons.next_poll_delay())
+            .chain(self.secrets.ca_rotation.next_poll_delay)
             .chain(self.proxy.next_poll_delay())
             .min()
             .unwrap_or(RESYNC_INTERVAL)

@@ -3,6 +3,7 @@
 //! `tls_env` cover real TLS on loopback.
 
 pub(crate) mod agent;
+pub(crate) mod handshake;
 pub(crate) mod images;
 pub(crate) mod log;
 pub(crate) mod operator_process;

@@ -71,8 +71,9 @@ impl OperatorProcess {
             FaultInjector::if_enabled(&operator_faults, move || injector.terminate());
         let builder = ClientBuilder::new(connection, "default");
         let clock = env.clock;
+        let simulation = env.simulation.clone();
         let dependencies = Dependencies {
-            clock: Arc::new(move || clock.time_of_day()),
+            clock: Arc::new(move || clock.time_of_day() + simulation.lock().unwrap().clock_offset),
             lease: None,
             client: match &fault_injector {
                 Some(fault_injector) => builder
@@ -121,7 +122,7 @@ impl Drop for OperatorProcess {
     }
 }
 
-/// Connects to simulated agents in memory, without TLS.
+/// Connects to simulated agents in memory. TLS ends after the handshake.
 struct InMemoryDialer {
     simulation: Arc<Mutex<SimulationState>>,
     clock: Clock,
@@ -144,8 +145,8 @@ impl Dialer for InMemoryDialer {
     fn dial(
         &self,
         address: SocketAddr,
-        _: ServerName<'static>,
-        _: Arc<ClientConfig>,
+        name: ServerName<'static>,
+        tls: Arc<ClientConfig>,
     ) -> DialFuture {
         let simulation = self.simulation.clone();
         let clock = self.clock;
@@ -171,6 +172,16 @@ impl Dialer for InMemoryDialer {
                 process,
                 sequence: Arc::default(),
             };
+            let server = agent
+                .simulation
+                .lock()
+                .unwrap()
+                .agent_tls
+                .get(&agent.instance())
+                .cloned();
+            if let Some(server) = server {
+                super::handshake::handshake(tls, name, server).await?;
+            }
             let (server_io, client_io) = tokio::io::duplex(1 << 20);
             tokio::spawn(agent.serve(server_io));
             Ok(Box::new(client_io) as Box<dyn Transport>)

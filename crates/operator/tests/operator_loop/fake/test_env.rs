@@ -45,6 +45,10 @@ pub(crate) struct SimulationState {
     addresses: u16,
     /// Instances whose agents accept connections but never respond.
     pub(crate) unresponsive: BTreeSet<String>,
+    /// The TLS configuration by instance name. An agent without one accepts every connection.
+    pub(crate) agent_tls: BTreeMap<String, Arc<rustls::ServerConfig>>,
+    /// Added to the operators' time of day.
+    pub(crate) clock_offset: jiff::SignedDuration,
     /// Rollback archives by instance name.
     pub(crate) archives: BTreeMap<String, Vec<wire::RollbackArchive>>,
     /// Changes the state that every agent reports.

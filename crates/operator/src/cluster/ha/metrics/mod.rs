@@ -78,6 +78,15 @@ impl ClusterMetrics {
             let gauge = &metrics.ca_expiry;
             gauge.get_or_create(labels).set(expiry);
         }
+        let expiry = &metrics.server_certificate_expiry;
+        let lifetime = &metrics.server_certificate_lifetime;
+        if let Some(valid) = &resources.expiries.supplied {
+            expiry.get_or_create(labels).set(valid.end);
+            lifetime.get_or_create(labels).set(valid.end - valid.start);
+        } else {
+            expiry.remove(labels);
+            lifetime.remove(labels);
+        }
         let expiries = resources
             .expiries
             .instances

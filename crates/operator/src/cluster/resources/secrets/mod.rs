@@ -12,13 +12,13 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client, ResourceExt};
 use manifests::{FieldManager, KeyPair, ValidatedCluster};
-use time::OffsetDateTime;
 
 use super::apply::Applier;
 use super::error::ReconcileError;
 use super::owned_objects::OwnedObjects;
 use super::pass::Pass;
-use super::tls::ca::{CaSecret, check_ca_expiry};
+use super::tls::ca::{CaSecret, check_ca_validity};
+use super::tls::ca_rotation::CaRotation;
 use super::tls::server_certificate::plan_server_tls;
 use super::tls::{Issuer, reconcile_certificates};
 use crate::k8s::ownership::{controller, is_trusted, orphan_cluster_uid};
@@ -33,6 +33,7 @@ use source::plan_source_files;
 #[derive(Default)]
 pub(super) struct Secrets {
     ca: CaSecret,
+    pub(super) ca_rotation: CaRotation,
     application: AppSecret,
 }
 
@@ -47,31 +48,35 @@ impl Secrets {
         objects: &OwnedObjects,
     ) -> Vec<ReconcileError> {
         let cluster = &valid_spec.cluster;
-        let now = OffsetDateTime::now_utc();
+        let now = pass.context.certificate_time();
         let (ca, repaired) = self.ca.reconcile(pass, valid_spec, objects, now).await;
         let Some(ca) = &ca else {
             return repaired.err().into_iter().collect();
         };
+        let cluster_cas = &ca.bundle();
         let (server, server_result) = plan_server_tls(pass, cluster, objects, now).await;
         let application = self
             .application
-            .reconcile(pass, valid_spec, objects, &server.trust_bundle(ca))
+            .reconcile(pass, valid_spec, objects, &server.trust_bundle(cluster_cas))
             .await;
         let (source, source_result) = plan_source_files(pass, cluster, objects).await;
         let issuer = Issuer {
-            ca,
+            ca: &ca.signer,
+            cluster_cas,
             server: &server,
             source: &source,
             now,
         };
         let certificates_result =
             reconcile_certificates(pass, applier, valid_spec, objects, issuer).await;
-        let ca_validity = check_ca_expiry(ca, cluster, now);
+        let ca_validity = check_ca_validity(&ca.signer, cluster, now);
+        let rotated = self.ca_rotation.advance(pass, objects, ca, now).await;
         let results = [
             certificates_result,
             application,
             ca_validity,
             repaired,
+            rotated,
             server_result,
             source_result,
         ];

@@ -17,7 +17,12 @@ pub(crate) fn read_expiries(objects: &OwnedObjects, cluster: &str) -> Certificat
         let expiry = expiry(&names::tls_secret(cluster, *ordinal))?;
         Some((names::instance(cluster, *ordinal), expiry))
     };
+    let supplied = objects.ordinals.iter().find_map(|ordinal| {
+        let secret = objects.secret(&names::tls_secret(cluster, *ordinal))?;
+        pki::validity(&secret_value(&secret, layout::TLS_SERVER_CERT)?)
+    });
     CertificateExpiries {
+        supplied,
         ca: expiry(&names::ca_secret(cluster)),
         instances: objects
             .ordinals

@@ -2,6 +2,7 @@
 //! existing Secret is overwritten only if it belongs to this cluster.
 
 pub(super) mod ca;
+pub(super) mod ca_rotation;
 pub(super) mod expiry;
 pub(super) mod server_certificate;
 
@@ -38,6 +39,8 @@ use server_certificate::ServerTls;
 #[derive(Clone, Copy)]
 pub(super) struct Issuer<'a> {
     pub ca: &'a CertificateAndKey,
+    /// The certificate of `ca`, and during a rotation that of the other CA.
+    pub cluster_cas: &'a str,
     /// The user-supplied certificate and CAs to distribute with the issued certificates.
     pub server: &'a ServerTls,
     /// A standby's connection to its source, which is distributed with the instance certificates.
@@ -170,7 +173,12 @@ async fn reconcile_certificate(
             EventReason::ObjectCreated,
             format!("Created Secret {secret}."),
         ),
-        Some(RenewalReason::Due | RenewalReason::CaChanged | RenewalReason::NamesChanged) => {
+        Some(
+            RenewalReason::Due
+            | RenewalReason::NotYetValid
+            | RenewalReason::CaChanged
+            | RenewalReason::NamesChanged,
+        ) => {
             let subject_name = subject.display_name(&cluster.name);
             let note = format!("Renewed the TLS certificate of {subject_name}.");
             ClusterEvent::new(EventReason::CertificateRenewed, note)
@@ -233,7 +241,7 @@ async fn apply_certificate_secret(
             .sign(cluster, issuer)
             .map_err(|source| ReconcileError::Certificate { secret, source })?,
     };
-    let issued = key_pair(&issued, ca_certificate);
+    let issued = key_pair(&issued, issuer.cluster_cas);
     let mut desired = match subject {
         CertificateSubject::Instance {
             ordinal,
@@ -243,7 +251,7 @@ async fn apply_certificate_secret(
         CertificateSubject::Backup => backup_tls_secret(cluster, &issued),
         CertificateSubject::Proxy => proxy_tls_secret(cluster, &issued),
     };
-    server_certificate::add_trust(&mut desired, issuer.server, issuer.ca);
+    server_certificate::add_trust(&mut desired, issuer.server, issuer.cluster_cas);
     if let CertificateSubject::Instance { .. } | CertificateSubject::Proxy = subject {
         server_certificate::add_certificate(&mut desired, issuer.server);
     }

@@ -23,7 +23,7 @@ use crate::model::secrets::{certificate_and_key, secret_value};
 use crate::pki::{CertificateAndKey, supplied};
 
 /// Exceeds the kubelet's default sync period, with its jitter, plus the agent's reload interval.
-const PROPAGATION_DELAY: Duration = Duration::minutes(2);
+pub(super) const PROPAGATION_DELAY: Duration = Duration::minutes(2);
 /// A certificate is withdrawn this long before it expires, so that replication can still connect.
 const EXPIRY_MARGIN: Duration = Duration::minutes(5);
 /// Secret annotation: when [`PROPAGATION_DELAY`] last started, as a Unix time.
@@ -40,11 +40,11 @@ pub(crate) struct ServerTls {
 
 impl ServerTls {
     /// The content of `ca.crt`.
-    pub(crate) fn trust_bundle(&self, ca: &CertificateAndKey) -> String {
+    pub(crate) fn trust_bundle(&self, cluster_cas: &str) -> String {
         if self.roots.is_empty() {
-            ca.certificate.clone()
+            cluster_cas.to_owned()
         } else {
-            format!("{}\n{}", ca.certificate.trim_end(), self.roots.concat())
+            format!("{}\n{}", cluster_cas.trim_end(), self.roots.concat())
         }
     }
 
@@ -127,7 +127,7 @@ pub(crate) fn server_certificate_warning(pass: Pass<'_>) -> Option<ClusterWarnin
     let name = names::tls_secret(&pass.key.name, 0);
     let secret = pass.context.caches.secrets.get(pass.key, &name)?;
     let certificate = secret_value(&secret, layout::TLS_SERVER_CERT)?;
-    let expiry = supplied::overdue_expiry(&certificate, OffsetDateTime::now_utc())?;
+    let expiry = supplied::overdue_expiry(&certificate, pass.context.certificate_time())?;
     Some(ClusterWarning {
         reason: "ServerCertificateExpiring".to_owned(),
         message: format!(
@@ -220,10 +220,10 @@ pub(crate) async fn plan_server_tls(
 }
 
 /// Makes the Secret's user trust mysqld's certificate.
-pub(crate) fn add_trust(secret: &mut Secret, server: &ServerTls, ca: &CertificateAndKey) {
+pub(crate) fn add_trust(secret: &mut Secret, server: &ServerTls, cluster_cas: &str) {
     if !server.roots.is_empty() {
-        insert(secret, layout::TLS_CA, &server.trust_bundle(ca));
-        insert(secret, layout::TLS_CLUSTER_CA, &ca.certificate);
+        insert(secret, layout::TLS_CA, &server.trust_bundle(cluster_cas));
+        insert(secret, layout::TLS_CLUSTER_CA, cluster_cas);
     }
 }
 

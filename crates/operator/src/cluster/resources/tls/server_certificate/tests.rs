@@ -27,7 +27,7 @@ fn issued_by(ca: &CertificateAndKey, names: &[&str]) -> ServerTls {
 fn step(state: ServerTls, target: &ServerTls, seconds: i64) -> ServerTls {
     let next = state.advance(target, START + seconds);
     let mut secret = Secret::default();
-    add_trust(&mut secret, &next, &authority("cluster"));
+    add_trust(&mut secret, &next, &authority("cluster").certificate);
     add_certificate(&mut secret, &next);
     ServerTls::from_instance_secret(&secret)
 }
