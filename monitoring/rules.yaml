@@ -299,11 +299,16 @@ groups:
       runbook: docs/runbooks/KatazukeObjectFoughtOver.md
 
   # Instance certificates are valid for 90 days and renewed 30 days before expiry. The CA is
-  # valid for ten years and is not renewed automatically.
+  # valid for ten years and is not renewed automatically. A user's certificate may be short-lived,
+  # so it counts only in the last sixth of its lifetime.
   - alert: KatazukeCertificateEnding
     expr: |
       min by (namespace, cluster) (
-        katazuke_agent_certificate_expiry_time_seconds or katazuke_cluster_authority_expiry_time_seconds
+        (
+          katazuke_cluster_server_certificate_expiry_time_seconds
+          < time() + clamp_max(katazuke_cluster_server_certificate_lifetime_seconds / 6, 14 * 86400)
+        )
+        or katazuke_agent_certificate_expiry_time_seconds or katazuke_cluster_authority_expiry_time_seconds
       ) - time() < 14 * 86400
     for: 1h
     labels:
@@ -312,9 +317,9 @@ groups:
       summary: >-
         A certificate of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} expires in {{ $value | humanizeDuration }}
       description: >-
-        After expiry, the operator cannot reach the instances and replicas cannot connect. For an
-        instance certificate, check the condition Reconciled to see why renewal failed. The CA
-        must be renewed manually.
+        After expiry, TLS connections fail. For an instance certificate, check the condition
+        Reconciled to see why renewal failed. Replace the CA with spec.tls.caRotation. Renew the
+        certificate in spec.tls.secretName with its issuer.
       runbook: docs/runbooks/KatazukeCertificateEnding.md
 
   # While all connections are in use, the agent adds 16 and sets max_user_connections to 1.

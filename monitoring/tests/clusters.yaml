@@ -268,6 +268,24 @@ tests:
     - {labels: '{alertname="KatazukeCertificateEnding",namespace="db",cluster="old"}', value: 1}
   - {expr: *firing, eval_time: 71m}
 
+- name: a user's certificate warns in the last sixth of its lifetime
+  interval: 1m
+  # 13 of 90 days remain, and 8 of 24 hours.
+  input_series:
+  - {series: 'katazuke_cluster_server_certificate_expiry_time_seconds{namespace="db",cluster="overdue"}', values: '1123200x70 7776000x20'}
+  - {series: 'katazuke_cluster_server_certificate_lifetime_seconds{namespace="db",cluster="overdue"}', values: '7776000x90'}
+  - {series: 'katazuke_cluster_authority_expiry_time_seconds{namespace="db",cluster="overdue"}', values: '315360000x90'}
+  - {series: 'katazuke_cluster_server_certificate_expiry_time_seconds{namespace="db",cluster="daily"}', values: '28800x90'}
+  - {series: 'katazuke_cluster_server_certificate_lifetime_seconds{namespace="db",cluster="daily"}', values: '86400x90'}
+  - {series: 'katazuke_leading', values: '1x90'}
+  promql_expr_test:
+  - {expr: *firing, eval_time: 59m}
+  - expr: *firing
+    eval_time: 60m
+    exp_samples:
+    - {labels: '{alertname="KatazukeCertificateEnding",namespace="db",cluster="overdue"}', value: 1}
+  - {expr: *firing, eval_time: 71m}
+
 - name: an eight-hour pause warns, even across leader changes
   interval: 5m
   input_series:
