@@ -43,6 +43,7 @@ mod readme_install;
 mod real_clients;
 mod real_game_days;
 mod rollout;
+mod rotation;
 mod standby;
 mod storage;
 mod top;
