@@ -4999,6 +4999,18 @@ spec:
               tls:
                 description: The certificate that mysqld presents to clients. Changes need no restart.
                 properties:
+                  caRotation:
+                    description: Increase this number to replace the cluster's CA. The new CA is added to ca.crt, but is not used until caRotationConfirmed has the same value.
+                    format: int64
+                    maximum: 4294967295.0
+                    minimum: 0.0
+                    type: integer
+                  caRotationConfirmed:
+                    description: Set this to the value of caRotation once clients have loaded the new ca.crt. The cluster then switches to the new CA, and stops trusting the old CA.
+                    format: int64
+                    maximum: 4294967295.0
+                    minimum: 0.0
+                    type: integer
                   dnsNames:
                     description: Additional DNS names in the certificates that Katazuke issues.
                     items:

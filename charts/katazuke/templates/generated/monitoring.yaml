@@ -352,12 +352,16 @@ spec:
         severity: warning
     - alert: KatazukeCertificateEnding
       annotations:
-        description: After expiry, the operator cannot reach the instances and replicas cannot connect. For an instance certificate, check the condition Reconciled to see why renewal failed. The CA must be renewed manually.
+        description: After expiry, TLS connections fail. For an instance certificate, check the condition Reconciled to see why renewal failed. Replace the CA with spec.tls.caRotation. Renew the certificate in spec.tls.secretName with its issuer.
         runbook: docs/runbooks/KatazukeCertificateEnding.md
         summary: A certificate of MySQL cluster {{ "{{" }} $labels.namespace }}/{{ "{{" }} $labels.cluster }} expires in {{ "{{" }} $value | humanizeDuration }}
       expr: |
         min by (namespace, cluster) (
-          katazuke_agent_certificate_expiry_time_seconds or katazuke_cluster_authority_expiry_time_seconds
+          (
+            katazuke_cluster_server_certificate_expiry_time_seconds
+            < time() + clamp_max(katazuke_cluster_server_certificate_lifetime_seconds / 6, 14 * 86400)
+          )
+          or katazuke_agent_certificate_expiry_time_seconds or katazuke_cluster_authority_expiry_time_seconds
         ) - time() < 14 * 86400
       for: 1h
       labels:

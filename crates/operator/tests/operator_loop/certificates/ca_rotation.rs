@@ -226,7 +226,7 @@ async fn waits_for_the_users_secret_and_confirmation_and_can_be_canceled() {
     assert_idle(&env).await;
 
     env.api.change("secrets", "shop-app", |it| {
-        it["data"]["ca.crt"] = encoded(&before.ca)
+        it["data"]["ca.crt"] = encoded(&before.ca);
     });
     set_tls(&env, json!({"caRotation": 2, "caRotationConfirmed": 2}));
     env.advance(SETTLE_TIME).await;
