@@ -875,3 +875,23 @@
     - file: crates/core/src/plan/join.rs
       find: "&& !is_protected(observed, ordinal)"
       put: ""
+
+- name: available-ignores-selector
+  rule: section 9
+  what: Available is True although the primary Service does not select the primary
+  seeds: 400
+  breaks: [L5]
+  edits:
+    - file: crates/core/src/replication/routing.rs
+      find: is_unselected(observed, primary) || has_no_endpoint
+      put: has_no_endpoint
+
+- name: service-never-pinned
+  rule: section 9
+  what: the primary Service waits for role labels that admission refuses
+  seeds: 400
+  breaks: [L6]
+  edits:
+    - file: crates/core/src/replication/routing.rs
+      find: let to = is_needed.then_some(primary);
+      put: let to = (is_needed && observed.pinned_primary.is_some()).then_some(primary);

@@ -25,7 +25,12 @@ pub enum Action {
         /// `None` removes it.
         role: Option<Role>,
     },
-    /// Route the primary Service to the labeled Pod with a fallback EndpointSlice, because the
+    /// Make the primary Service select a Pod by its ordinal, because role labels cannot be written.
+    PinPrimaryService {
+        /// The primary; `None` returns to the role label.
+        to: Option<Ordinal>,
+    },
+    /// Route the primary Service to the selected Pod with a fallback EndpointSlice, because the
     /// EndpointSlice controller is late.
     SetFallbackEndpoint {
         /// The primary; `None` removes the fallback.

@@ -75,23 +75,31 @@ fn drift_on_primary_or_member_degrades_durability() {
     }
 }
 
-/// With wrong routing or a full volume, some clients may still succeed.
+/// With a full volume, some writes may still succeed.
 #[test]
-fn availability_is_unknown_when_misrouted_or_disk_full() {
+fn availability_includes_the_route_and_the_disk() {
     for (waits, flags, available) in [
-        ("", "", Some(true)),
-        ("writers: 0\nwaits: astray=0s", "", Some(true)),
-        ("writers: 1,2\nwaits: astray=2s", "", Some(true)),
-        ("writers: 1,2\nwaits: astray=3s", "", None),
-        ("writers:\nwaits: astray=3s", "", None),
-        ("writers: 1,+0\nwaits: astray=3s", "", Some(true)),
-        ("", "full", None),
-        ("", "waiters", Some(true)),
-        ("", "waiters stalled", Some(false)),
+        ("", "role=primary", Some(true)),
+        ("writers: 0", "role=primary", Some(true)),
+        ("writers: 1\nwaits: astray=2s", "role=primary", Some(true)),
+        ("writers: 1\nwaits: astray=3s", "role=primary", Some(false)),
+        ("writers:\nwaits: astray=3s", "role=primary", Some(false)),
+        (
+            "writers: 1,+0\nwaits: astray=3s",
+            "role=primary",
+            Some(true),
+        ),
+        ("", "role=replica", Some(false)),
+        ("", "podless", Some(false)),
+        ("pinned: 0\nwriters: 0", "role=replica", Some(true)),
+        ("pinned: 1", "role=primary", Some(false)),
+        ("", "role=primary full", None),
+        ("", "role=primary waiters", Some(true)),
+        ("", "role=primary waiters stalled", Some(false)),
     ] {
         let text = format!(
             "record: v=7 e=2 primary=0/a k=1 ackers=1/b,2/c\n{waits}\n\
-             shop-0: running=a executed=a:1-10 writes k=1 end=2:500 role=primary {flags}\n\
+             shop-0: running=a executed=a:1-10 writes k=1 end=2:500 {flags}\n\
              shop-1: running=b executed=a:1-10 reads from=a acks pos=2:500 role=replica\n\
              shop-2: running=c executed=a:1-10 reads from=a acks pos=2:500 role=replica"
         );

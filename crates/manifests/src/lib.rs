@@ -51,5 +51,5 @@ pub use secret::{
     AppCredentials, KeyPair, app_secret, backup_tls_secret, ca_secret, game_day_secret,
     proxy_tls_secret, tls_secret,
 };
-pub use service::{Services, endpoint_port, services};
+pub use service::{Services, endpoint_port, pin_primary_service, pinned_ordinal, services};
 pub use validate::{InvalidField, ValidatedCluster, validate};

@@ -59,6 +59,27 @@ pub fn services(cluster: &ValidatedCluster) -> Services {
     }
 }
 
+/// Makes the primary Service select an instance by its ordinal, or with `None` by the role label.
+pub fn pin_primary_service(service: &mut Service, ordinal: Option<u32>) {
+    let spec = service.spec.get_or_insert_default();
+    let selector = spec.selector.get_or_insert_default();
+    selector.retain(|key, _| key != labels::ROLE && key != labels::ORDINAL);
+    let (key, value) = match ordinal {
+        Some(ordinal) => (labels::ORDINAL, ordinal.to_string()),
+        None => (labels::ROLE, labels::ROLE_PRIMARY.to_owned()),
+    };
+    selector.insert(key.to_owned(), value);
+}
+
+/// The ordinal that [`pin_primary_service`] has set.
+pub fn pinned_ordinal(service: &Service) -> Option<u32> {
+    let selector = service.spec.as_ref()?.selector.as_ref()?;
+    if selector.contains_key(labels::ROLE) {
+        return None;
+    }
+    selector.get(labels::ORDINAL)?.parse().ok()
+}
+
 fn headless_service(cluster: &ValidatedCluster) -> Service {
     let labels = labels::common_labels(cluster, Component::Routing);
     Service {

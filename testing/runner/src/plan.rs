@@ -283,6 +283,8 @@ fn full(tier: Tier) -> Vec<Step> {
             step("database in use", 60, e2e(&["in_use::"], 1)),
             step("comparison and repair", 30, e2e(&["consistency::"], 1)),
             step("restricted platforms and TLS", 30, e2e(&["platform::"], 1)),
+            step("admission webhooks", 15, e2e(&["webhooks::"], 1)),
+            step("password and CA rotation", 20, e2e(&["rotation::"], 1)),
             step("log space and storage changes", 40, e2e(&["storage::"], 1)),
             step("backup and restore", 60, e2e(&["backup::"], 1)),
             step("restore of a predecessor", 30, e2e(&["predecessor::"], 1)),

@@ -60,6 +60,7 @@ pub fn parse_snapshot(text: &str) -> std::result::Result<Observed, ParseError> {
         unknown_annotations: Vec::new(),
         adoption: katazuke_core::observed::AdoptionFacts::default(),
         primary_endpoints: None,
+        pinned_primary: None,
         waits: WaitDurations::default(),
     };
     for (number, line) in text.lines().enumerate() {
@@ -126,6 +127,10 @@ fn parse_line(observed: &mut Observed, line: &str) -> Result<()> {
                 }
             }
             observed.primary_endpoints = Some(route);
+            return Ok(());
+        }
+        "pinned" => {
+            observed.pinned_primary = Some(parse_ordinal(rest.trim())?);
             return Ok(());
         }
         "adoption" => return cluster::parse_adoption(&mut observed.adoption, rest),

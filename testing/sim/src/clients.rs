@@ -1,7 +1,6 @@
 //! Models clients. Writers record successful commits, and readers record the rows seen on a
 //! writable primary.
 
-use katazuke_core::observed::Role;
 use katazuke_core::record::Ordinal;
 
 use crate::disk::TransactionId;
@@ -10,15 +9,9 @@ use crate::mysqld::CommitOrigin;
 use crate::world::Simulation;
 
 impl Simulation {
-    /// Picks a server by its role label, or through an existing connection.
+    /// Picks a server through the primary Service, or through an existing connection.
     fn pick_client_target(&mut self) -> Option<usize> {
-        let by_label: Vec<usize> = self
-            .api
-            .pods
-            .values()
-            .filter(|pod| pod.role.is_some_and(Role::receives_writes))
-            .filter_map(|pod| pod.process)
-            .collect();
+        let endpoints = self.primary_endpoints();
         let kept: Vec<usize> = (0..self.processes.len())
             .filter(|id| {
                 self.process(*id).is_some_and(|process| {
@@ -32,7 +25,7 @@ impl Simulation {
         let from = if self.rng.u32(0..4) == 0 {
             &kept
         } else {
-            &by_label
+            &endpoints
         };
         if from.is_empty() {
             return None;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use katazuke_core::Situation;
 
 /// Events that must occur at least once in a default run.
-pub const REQUIRED_COUNTERS: [&str; 78] = [
+pub const REQUIRED_COUNTERS: [&str; 81] = [
     "acknowledged writes",
     "writes to unblock waiting commits",
     "writes blocked by waiting commits",
@@ -56,6 +56,9 @@ pub const REQUIRED_COUNTERS: [&str; 78] = [
     "actions delayed by operator pause",
     "HA record conflicts",
     "responses lost",
+    "API writes refused",
+    "API writes delayed",
+    "primary Service pinned or released",
     "commits without acknowledgement",
     "mysqld killed",
     "power lost",

@@ -45,7 +45,29 @@ impl Simulation {
         if case.story.is_none() && matches!(case.seed % 16, 1 | 10) {
             self.schedule_routine_use(length, case.seed);
         }
+        if case.story.is_none() && matches!(case.seed % 32, 10 | 14 | 21 | 30) {
+            self.schedule_webhook(length, case.seed);
+        }
+        if case.story.is_none() && case.seed % 32 == 30 && self.config.replicas > 3 {
+            self.schedule_errant_relay_logs();
+        }
         drawn
+    }
+
+    /// One replica receives transactions that no other has, and misses the failover. Random faults
+    /// reach this too rarely.
+    fn schedule_errant_relay_logs(&mut self) {
+        let primary = self.api.record.primary_ordinal();
+        let mut replicas = self.ordinals().filter(|it| Some(*it) != primary);
+        let Some(ahead) = replicas.next() else {
+            return;
+        };
+        let cuts = replicas.map(|it| Fault::CutLink(primary, it, Direction::Both, 5_000));
+        let absent = Fault::CutFromOperators(Some(ahead), Direction::Both, 15_000);
+        for fault in cuts.chain([absent, Fault::StallApplier(ahead, 40_000)]) {
+            self.schedule(0, Event::Fault(fault));
+        }
+        self.schedule(2_000, Event::Fault(Fault::KillMysqld(primary)));
     }
 
     /// Uses a separate RNG, so that approvals do not change the faults of a seed.

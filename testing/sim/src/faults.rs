@@ -8,6 +8,7 @@ use katazuke_core::record::{DurabilityLevel, Ordinal};
 use crate::disk::{AgentRecord, VolumeContent};
 use crate::event::Event;
 use crate::in_use::Work;
+use crate::routing::Webhook;
 use crate::world::{NetworkEndpoint, REPLICAS_MAX, Simulation};
 
 /// A fault or user action. A `None` target means the primary at injection time.
@@ -37,6 +38,7 @@ pub(crate) enum Fault {
     OperatorPauses(usize, u64),
     OperatorsDie(u64),
     ApiDown(u64),
+    Webhook(Webhook, u64),
     Switchover(Option<Ordinal>),
     /// mysqld dies, and its next start truncates the damaged relay logs (fact 25).
     DamageRelayLogs(Ordinal),
@@ -141,6 +143,7 @@ impl Simulation {
             | Fault::OperatorPauses(..)
             | Fault::OperatorsDie(_)
             | Fault::ApiDown(_)
+            | Fault::Webhook(..)
             | Fault::Switchover(_)
             | Fault::ChangeDurability
             | Fault::Approve
@@ -178,6 +181,7 @@ impl Simulation {
                 self.operators[operator].pauses_next = Some(time);
             }
             Fault::ApiDown(time) => self.api.down_until = now + time,
+            Fault::Webhook(webhook, time) => self.routing.webhook = Some((webhook, now + time)),
             // A single instance has no switchover target, so the request would never end.
             Fault::Switchover(_) if self.config.replicas == 1 => {}
             Fault::Switchover(to) => {
@@ -354,6 +358,7 @@ impl Simulation {
         self.trace(|| "FAULTS CLEARED".to_owned());
         self.cuts.clear();
         self.api.down_until = 0;
+        self.routing.webhook = None;
         self.api.manual_fences = ManualFences::default();
         for operator in &mut self.operators {
             operator.pauses_next = None;

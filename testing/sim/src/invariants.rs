@@ -21,7 +21,7 @@
 //! - I16: After an unforced promotion, the origin of the source's writes is read-only, and every
 //!   primary has exactly its transactions, with the same contents.
 //!
-//! `crate::in_use` has the availability invariants, and `crate::rows` those about rows.
+//! `crate::in_use` and `crate::routing` have the availability invariants, and `crate::rows` those about rows.
 
 use std::collections::BTreeMap;
 

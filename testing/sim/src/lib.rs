@@ -37,6 +37,7 @@ mod observe;
 mod operator;
 mod replica;
 mod routine_use;
+mod routing;
 mod rows;
 mod run;
 pub mod scripted;

@@ -71,6 +71,7 @@ impl Simulation {
             unknown_annotations: Vec::new(),
             adoption: katazuke_core::observed::AdoptionFacts::default(),
             primary_endpoints: None,
+            pinned_primary: self.operators[operator].pinned,
             is_rolling_out: self
                 .api
                 .pods

@@ -56,6 +56,8 @@ pub(crate) struct Operator {
     pub(crate) connecting_since: BTreeMap<Ordinal, (String, u64)>,
     pub(crate) refusals: BTreeMap<Ordinal, RejectedCommand>,
     pub(crate) pods: BTreeMap<Ordinal, Pod>,
+    /// The cached pin of the primary Service.
+    pub(crate) pinned: Option<Ordinal>,
     /// Its watches are synced.
     pub(crate) synced: bool,
     pub(crate) record: Record,
@@ -85,6 +87,7 @@ impl Operator {
             connecting_since: BTreeMap::new(),
             refusals: BTreeMap::new(),
             pods: BTreeMap::new(),
+            pinned: None,
             synced: false,
             record: Record::default(),
             waits: WaitTimers::default(),
@@ -142,6 +145,7 @@ impl Simulation {
             }
         }
         operator.pods = pods;
+        operator.pinned = self.routing.pinned;
         operator.synced = true;
         operator.record = record;
     }
@@ -243,6 +247,7 @@ impl Simulation {
         };
         self.count_state(&observed, &judgement);
         self.record_pass(operator, &observed, &judgement, &planned);
+        self.check_routing(&observed, &judgement);
         self.reconcile_budget(&observed);
         self.update_hash(observed.record.version.0);
         let Plan::Do(actions) = planned else { return };
@@ -266,6 +271,7 @@ impl Simulation {
                     }
                     Action::WriteRecord(_)
                     | Action::SetRoleLabel { .. }
+                    | Action::PinPrimaryService { .. }
                     | Action::SetFallbackEndpoint { .. }
                     | Action::CreateInstance { .. }
                     | Action::DeletePod { .. }
@@ -403,11 +409,15 @@ impl Simulation {
             );
             return;
         }
+        let Some(admission_delay) = self.admit(&action) else {
+            return;
+        };
         let is_awaited = self.is_awaited(&action);
-        let delay = match self.rng.u32(0..100) {
+        let network_delay = match self.rng.u32(0..100) {
             0 if !is_awaited => self.random_between(1_000, 15_000),
             _ => self.network_delay(),
         };
+        let delay = admission_delay + network_delay;
         if self.rng.u32(0..50) == 0 && !is_awaited {
             let again = delay + self.random_between(1, 4_000);
             let action = action.clone();
@@ -474,7 +484,8 @@ impl Simulation {
                     self.create_pod(ordinal, generation);
                 }
             }
-            // Simulated clients are routed by the role label.
+            Action::PinPrimaryService { to } => self.pin_primary_service(to),
+            // Simulated endpoints follow the selector at once.
             Action::SetFallbackEndpoint { .. }
             | Action::RetainPvc { .. }
             | Action::ReusePvc { .. }

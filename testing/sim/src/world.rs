@@ -17,6 +17,7 @@ use crate::kube::ApiServer;
 use crate::mysqld::{Mysqld, Process, Server};
 use crate::node::Node;
 use crate::operator::Operator;
+use crate::routing::Routing;
 
 /// One end of a network link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,6 +56,7 @@ pub(crate) struct Simulation {
     pub(crate) nodes: Vec<Node>,
     pub(crate) cuts: BTreeMap<(NetworkEndpoint, NetworkEndpoint), u64>,
     pub(crate) api: ApiServer,
+    pub(crate) routing: Routing,
     pub(crate) operators: [Operator; 2],
     /// Every GTID that was ever given to a transaction.
     pub(crate) written: GtidSet,
@@ -112,6 +114,7 @@ impl Simulation {
             nodes,
             cuts: BTreeMap::new(),
             api: ApiServer::new(),
+            routing: Routing::default(),
             operators: [Operator::new(), Operator::new()],
             written: GtidSet::new(),
             no_ops: GtidSet::new(),

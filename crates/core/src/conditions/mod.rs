@@ -120,12 +120,10 @@ fn serves_writes(observed: &Observed) -> bool {
         && !fsync_stalls_commits(observed)
 }
 
-/// Whether a writable primary may be failing clients: its volume is nearly full, or the Service
-/// does not route to it.
+/// Whether a writable primary may be failing clients because its volume is nearly full.
 fn is_availability_uncertain(observed: &Observed) -> bool {
     let primary = observed.record.primary_ordinal();
     primary.is_some_and(|primary| observed.is_disk_full(primary))
-        || routing::is_misrouted_without_fallback(observed)
 }
 
 /// Whether the primary serves reads before k replicas hold all its data (section 9).
@@ -150,7 +148,10 @@ fn ready_condition(observed: &Observed, judgement: &Judgement) -> Condition {
         .values()
         .any(|instance| instance.pod.present().is_some_and(|pod| pod.outdated));
     let k = desired_acks(observed.spec.replicas);
-    if !serves_writes(observed) || is_availability_uncertain(observed) {
+    if !serves_writes(observed)
+        || routing::is_primary_unrouted(observed)
+        || is_availability_uncertain(observed)
+    {
         return condition("Ready", false, "NotServing", judgement.why.clone());
     }
     if recorded < desired || observed.record.k != k {
@@ -214,6 +215,9 @@ fn available_condition(observed: &Observed, judgement: &Judgement) -> Condition 
             judgement.situation.as_str()
         };
         condition("Available", false, reason, judgement.why.clone())
+    } else if routing::is_primary_unrouted(observed) {
+        let message = routing::unrouted_reason(observed).render(observed);
+        condition("Available", false, judgement.situation.as_str(), message)
     } else if is_availability_uncertain(observed) {
         unknown_condition("Available", judgement)
     } else if standby::source_link(observed).is_some() {

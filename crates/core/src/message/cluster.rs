@@ -129,6 +129,11 @@ impl Render for ServingReason {
                  {primary} reports no stalled commits.",
                 semi_sync_replicas(reachable)
             ),
+            Self::PrimaryNotSelected => format!(
+                "New clients cannot reach the primary {primary} because Service \
+                 {cluster}-primary does not select its Pod. If this persists, check whether an \
+                 admission webhook refuses the operator's updates of Pods and Services."
+            ),
             Self::ServiceNotRouted => format!(
                 "New clients cannot reach the primary {primary} because Service \
                  {cluster}-primary does not route to it. Kubernetes has not updated the \
@@ -200,6 +205,13 @@ impl Render for PendingChange {
             Self::RecordDelivery => format!(
                 "The primary {primary} has not received status.ha version {} yet.",
                 observed.record.version
+            ),
+            Self::PinnedService(instance) => format!(
+                "The role labels of the Pods are out of date, so Service {cluster}-replica may \
+                 misroute reads. Until they can be updated, Service {cluster}-primary selects {} \
+                 by its ordinal.",
+                observed.name(*instance),
+                cluster = observed.cluster
             ),
             Self::RoleLabel(instance) => format!(
                 "The role label of Pod {} has not been updated yet, so the Services may misroute \

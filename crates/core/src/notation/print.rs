@@ -38,6 +38,8 @@ fn action_line(cluster: &str, action: &Action) -> String {
         Action::SetRoleLabel { ordinal: of, role } => {
             format!("role {cluster}-{of} {}", role.map_or("none", role_keyword))
         }
+        Action::PinPrimaryService { to: Some(to) } => format!("pin-service {cluster}-{to}"),
+        Action::PinPrimaryService { to: None } => "unpin-service".to_owned(),
         Action::SetFallbackEndpoint { to: Some(to) } => format!("lead-writers {cluster}-{to}"),
         Action::SetFallbackEndpoint { to: None } => "lead-no-writers".to_owned(),
         Action::CreateInstance {

@@ -54,6 +54,7 @@ pub fn format_snapshot(observed: &Observed) -> String {
         let all: Vec<String> = managed.chain(fallback).collect();
         lines.push(format!("writers: {}", all.join(",")));
     }
+    lines.extend(observed.pinned_primary.map(|it| format!("pinned: {it}")));
     lines.extend(adoption_line(observed.adoption));
     for key in &observed.unknown_annotations {
         lines.push(format!("unknown: {key}"));

@@ -114,6 +114,8 @@ pub struct Observed {
     pub adoption: AdoptionFacts,
     /// The endpoints of the primary Service, if known.
     pub primary_endpoints: Option<PrimaryEndpoints>,
+    /// The instance that the primary Service selects by its ordinal instead of the role label.
+    pub pinned_primary: Option<Ordinal>,
     /// How long each timed condition has held.
     pub waits: WaitDurations,
 }

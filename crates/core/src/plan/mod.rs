@@ -106,6 +106,7 @@ fn plan_for_situation(observed: &Classified<'_>, judgement: &Judgement) -> Plan 
         actions.extend(pods::create_missing(observed));
     }
     actions.extend(roles::label_changes(observed));
+    actions.extend(routing::plan_pin(observed));
     actions.extend(routing::plan_fallback_endpoint(observed));
     if actions.is_empty() && judgement.situation == Situation::Healthy {
         let mut expired = rollback_retention::delete_expired(observed);

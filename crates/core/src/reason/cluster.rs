@@ -39,6 +39,7 @@ pub enum ServingReason {
     Unprotected { desired: u32, connected: usize },
     SemiSyncPending { required: usize },
     TooFewReachable { reachable: usize },
+    PrimaryNotSelected,
     ServiceNotRouted,
     StaleEndpoint(Ordinal),
 }
@@ -58,6 +59,7 @@ pub enum PendingChange {
     AppAccount,
     RecordDelivery,
     RoleLabel(Ordinal),
+    PinnedService(Ordinal),
 }
 
 /// A change made directly in MySQL, bypassing the operator.

@@ -40,6 +40,15 @@ pub(crate) fn label_changes(observed: &Observed) -> Vec<Action> {
         .collect()
 }
 
+/// Whether the instance has a Pod that the primary Service should select.
+pub(crate) fn needs_primary_label(observed: &Observed, ordinal: Ordinal) -> bool {
+    observed.instances.get(&ordinal).is_some_and(|instance| {
+        instance.pod.present().is_some_and(|pod| {
+            desired_role(observed, ordinal, instance, pod.role) == Some(Role::Primary)
+        })
+    })
+}
+
 /// The first instance with an incorrect role label.
 pub(crate) fn first_mislabeled(observed: &Observed) -> Option<Ordinal> {
     label_changes(observed)
@@ -48,6 +57,7 @@ pub(crate) fn first_mislabeled(observed: &Observed) -> Option<Ordinal> {
             Action::SetRoleLabel { ordinal, .. } => Some(ordinal),
             Action::WriteRecord(_)
             | Action::SendCommand { .. }
+            | Action::PinPrimaryService { .. }
             | Action::SetFallbackEndpoint { .. }
             | Action::CreateInstance { .. }
             | Action::DeletePod { .. }

@@ -187,8 +187,8 @@ fn pending_setup_reason(observed: &Observed) -> Option<PendingChange> {
     {
         return Some(PendingChange::RecordDelivery);
     }
-    let ordinal = first_mislabeled(observed)?;
-    Some(PendingChange::RoleLabel(ordinal))
+    let pinned = observed.pinned_primary.map(PendingChange::PinnedService);
+    pinned.or_else(|| first_mislabeled(observed).map(PendingChange::RoleLabel))
 }
 
 /// Names what the next restart of a rollout waits for. A manual fence has its own message.

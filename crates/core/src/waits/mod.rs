@@ -75,7 +75,7 @@ pub struct TimedConditions {
     pub unwritable: bool,
     /// The primary is running on a full volume.
     pub disk_full: bool,
-    /// The primary, if the Kubernetes-managed endpoints of its Service lack it.
+    /// The primary, if the selector or the Kubernetes-managed endpoints of its Service are wrong.
     pub misrouted: Option<Ordinal>,
     /// The members that are lagging.
     pub lagging: BTreeSet<Ordinal>,

@@ -325,6 +325,7 @@ impl ClusterModel {
                     pod.role = role;
                 }
             }
+            Action::PinPrimaryService { to } => self.observed.pinned_primary = to,
             Action::SetFallbackEndpoint { to } => {
                 if let Some(route) = &mut self.observed.primary_endpoints {
                     route.fallback = to;

@@ -25,6 +25,8 @@ pub(crate) fn describe_action(line: &str) -> String {
         },
         ["role", instance, "none"] => format!("remove the role label of {instance}"),
         ["role", instance, role] => format!("label {instance} as {role}"),
+        ["pin-service", instance] => format!("pin the primary Service to {instance}"),
+        ["unpin-service"] => "select the primary by its role label again".to_owned(),
         ["lead-writers", instance] => format!("route the primary Service to {instance}"),
         ["lead-no-writers"] => "remove the fallback EndpointSlice".to_owned(),
         ["create", instance, ..] => format!("create Pod {instance}"),

@@ -24,7 +24,7 @@ pub enum EventReason {
     PrimaryPromoted,
     /// The primary accepts writes.
     PrimaryOpened,
-    /// The operator created a fallback EndpointSlice because Kubernetes was slow to update its own.
+    /// The operator pinned the primary Service or created a fallback EndpointSlice for it.
     WritersLed,
     /// The old primary's mysqld was killed and stays stopped.
     PrimaryFenced,

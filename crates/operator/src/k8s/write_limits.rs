@@ -24,13 +24,15 @@ const DEFAULT_WRITE_LIMIT: usize = 6;
 /// A missing object has a higher limit because a Pod may be waiting for it. Only repeated deletions
 /// reach it.
 const RECREATE_LIMIT: usize = 30;
-/// Role labels on Pods and PVCs, and EndpointSlices, change with every new primary. Delaying them
-/// would misroute clients.
+/// Role labels on Pods and PVCs, EndpointSlices and a pinned selector change with every new
+/// primary. Delaying them would misroute clients.
 const ROUTING_WRITE_LIMIT: usize = 30;
 /// A PodDisruptionBudget is raised and lowered for each instance that restarts.
 const BUDGET_WRITE_LIMIT: usize = 30;
 /// The status is written at every step of a failover. This limit is reported but not enforced.
 const STATUS_WRITE_LIMIT: usize = 240;
+
+const SERVICE_SELECTOR: &str = "services/selector";
 
 /// Identifies an object by the parts of its API path.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,9 +53,19 @@ impl ObjectPath {
         }
     }
 
+    /// The path under which the pins of this Service are counted.
+    pub(crate) fn selector(&self) -> Self {
+        Self {
+            resource: SERVICE_SELECTOR.to_owned(),
+            ..self.clone()
+        }
+    }
+
     fn write_limit(&self) -> usize {
         match self.resource.as_str() {
-            "pods" | "persistentvolumeclaims" | "endpointslices" => ROUTING_WRITE_LIMIT,
+            "pods" | "persistentvolumeclaims" | "endpointslices" | SERVICE_SELECTOR => {
+                ROUTING_WRITE_LIMIT
+            }
             "poddisruptionbudgets" => BUDGET_WRITE_LIMIT,
             "mysqlclusters" => STATUS_WRITE_LIMIT,
             _ => DEFAULT_WRITE_LIMIT,
@@ -71,6 +83,15 @@ impl WriteRateLimiter {
         let written = all.entry(object).or_default();
         evict_expired(written, now);
         written.push_back(now);
+    }
+
+    /// Moves the latest write of a Service to the count of its selector. Otherwise a few changes of
+    /// primary would be reported as an update loop.
+    pub(crate) fn count_as_selector_write(&self, service: &ObjectPath) {
+        let latest = lock(&self.0).get_mut(service).and_then(VecDeque::pop_back);
+        if let Some(at) = latest {
+            self.record_write(service.selector(), at);
+        }
     }
 
     /// Returns the delay until `object` may be written, or `None` if it may be written now.

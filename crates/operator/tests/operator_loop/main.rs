@@ -36,6 +36,7 @@ mod placement;
 mod progress;
 mod proxy;
 mod recreated_objects;
+mod refused_labels;
 mod rollback_archives;
 mod secrets;
 mod settings;

@@ -51,3 +51,4 @@ mod tutorial;
 mod upgrade;
 mod upgrade_backups;
 mod users;
+mod webhooks;

@@ -41,6 +41,10 @@ impl Simulation {
         }
     }
 
+    pub(crate) fn is_in_write_gap(&self) -> bool {
+        self.now - self.availability.last_commit_at > PAUSE_MS_MAX
+    }
+
     /// Counts the failovers on which L3 depends.
     pub(crate) fn count_failover_start(&mut self, next: &Record) {
         let transition = next

@@ -53,6 +53,7 @@ impl ModelState {
             unknown_annotations: Vec::new(),
             adoption: katazuke_core::observed::AdoptionFacts::default(),
             primary_endpoints: None,
+            pinned_primary: None,
             is_rolling_out: false,
             record,
             waits: WaitDurations::default(),

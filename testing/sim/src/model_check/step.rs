@@ -286,6 +286,7 @@ impl ModelState {
                 }
             }
             Action::SetRoleLabel { .. }
+            | Action::PinPrimaryService { .. }
             | Action::SetFallbackEndpoint { .. }
             | Action::CreateInstance { .. }
             | Action::DeletePod { .. }

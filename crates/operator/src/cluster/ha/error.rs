@@ -66,6 +66,14 @@ pub(super) enum ActionError {
     AgentRequest(#[from] crate::agents::AgentRequestError),
     #[error("failed to patch the Pod labels: {n}", n = api_error_message(.0))]
     SetRole(#[source] kube::Error),
+    #[error("API request for the Service failed: {n}", n = api_error_message(.0))]
+    PinService(#[source] kube::Error),
+    #[error(
+        "selector updates are rate limited after too many changes in one minute; to find the \
+         conflicting field manager, run: kubectl -n {namespace} get service {name} \
+         --show-managed-fields -o yaml"
+    )]
+    PinRateLimited { namespace: String, name: String },
     #[error(transparent)]
     FallbackEndpoints(#[from] crate::cluster::endpoints::EndpointSliceError),
     #[error("failed to create {object}: {n}", n = api_error_message(source))]
@@ -118,6 +126,12 @@ impl ActionError {
             && !self.is_namespace_terminating()
     }
 
+    /// Whether admission rejected a role label. A webhook that does not answer gives status 500.
+    pub(super) fn is_label_rejected(&self) -> bool {
+        matches!(self, Self::SetRole(kube::Error::Api(status))
+            if matches!(status.code, 400 | 403 | 422 | 500))
+    }
+
     /// Whether an immediate retry would probably fail again, as after an API error.
     pub(super) fn needs_retry_delay(&self) -> bool {
         match self {
@@ -125,6 +139,8 @@ impl ActionError {
             | Self::CrdOutdated(_)
             | Self::RecordMutated(_)
             | Self::SetRole(_)
+            | Self::PinService(_)
+            | Self::PinRateLimited { .. }
             | Self::FallbackEndpoints(_)
             | Self::Create { .. }
             | Self::DeletePod(_)
@@ -149,7 +165,9 @@ impl ActionError {
             Self::WriteRecord(_) | Self::CrdOutdated(_) | Self::RecordMutated(_) => "WriteRecord",
             Self::AgentRequest(_) => "Order",
             Self::SetRole(_) => "SetRole",
-            Self::FallbackEndpoints(_) => "LeadWriters",
+            Self::PinService(_) | Self::PinRateLimited { .. } | Self::FallbackEndpoints(_) => {
+                "LeadWriters"
+            }
             Self::Create { .. } => "Create",
             Self::NoValidSpec => "NoValidSpec",
             Self::DeletePod(_) => "Delete",

@@ -47,7 +47,8 @@ fn routes_writes(plan: &Plan) -> bool {
     let routes = |action: &Action| {
         matches!(
             action,
-            Action::SetFallbackEndpoint { to: Some(_) }
+            Action::PinPrimaryService { to: Some(_) }
+                | Action::SetFallbackEndpoint { to: Some(_) }
                 | Action::SetRoleLabel {
                     role: Some(Role::Promoted),
                     ..

@@ -5,8 +5,8 @@ use katazuke_core::record::Ordinal;
 use kube::ResourceExt;
 use manifests::FieldManager;
 
-use super::apply::Applier;
 use super::apply::name_conflicts::{check_service_name_conflicts, get_checking_name_conflict};
+use super::apply::{Applier, is_up_to_date};
 use super::error::ReconcileError;
 use super::owned_objects::OwnedObjects;
 use super::pass::Pass;
@@ -26,6 +26,7 @@ pub(super) async fn reconcile_services(
         primary,
         replica,
     } = manifests::services(&valid_spec.cluster);
+    let primary_name = primary.name_any();
     let desired = [headless, primary, replica];
     let exists = |service: &Service| objects.services.contains_key(&service.name_any());
     let _name_guard = if desired.iter().all(exists) {
@@ -51,7 +52,18 @@ pub(super) async fn reconcile_services(
             Err(error) => outcome = Err(error),
         }
     }
-    for (desired, live) in available {
+    for (mut desired, live) in available {
+        // The HA task sets and removes the pin. It is not drift, and other changes preserve it.
+        if let Some(live) = live.as_deref().filter(|it| it.name_any() == primary_name)
+            && let Some(ordinal) = manifests::pinned_ordinal(live)
+        {
+            let mut unpinned = live.clone();
+            manifests::pin_primary_service(&mut unpinned, None);
+            if is_up_to_date(&unpinned, &desired) {
+                continue;
+            }
+            manifests::pin_primary_service(&mut desired, Some(ordinal));
+        }
         let applying = applier.apply_and_report(pass, FieldManager::Services, &desired, live);
         outcome = applying.await.and(outcome);
     }

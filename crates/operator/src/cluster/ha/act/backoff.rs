@@ -1,5 +1,5 @@
-//! Exponential backoff for agent commands that were rejected or failed, and for Pods and PVCs that
-//! could not be created.
+//! Exponential backoff for agent commands that were rejected or failed, for Pods and PVCs that
+//! could not be created, and for role labels that admission rejected.
 //!
 //! A persistent failure, such as a full disk or an exceeded quota, would otherwise flood the logs
 //! and the API server. Commands are not delayed while clients may be waiting, nor are the
@@ -147,8 +147,9 @@ fn backoff_key(action: &Action) -> Option<(Ordinal, &'static str)> {
             (!is_urgent).then(|| (*to, command.name()))
         }
         Action::CreateInstance { ordinal, .. } => Some((*ordinal, CREATE_INSTANCE)),
+        Action::SetRoleLabel { ordinal, .. } => Some((*ordinal, "SetRoleLabel")),
         Action::WriteRecord(_)
-        | Action::SetRoleLabel { .. }
+        | Action::PinPrimaryService { .. }
         | Action::SetFallbackEndpoint { .. }
         | Action::DeletePod { .. }
         | Action::RetainPvc { .. }

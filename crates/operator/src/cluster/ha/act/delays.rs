@@ -81,7 +81,7 @@ impl ActionDelays {
         let at = executed.finished_at;
         let error = executed.result.as_ref().err();
         let mut occurrence = RejectionOccurrence::First;
-        if error.is_none_or(ActionError::is_creation_rejected) {
+        if error.is_none_or(|it| it.is_creation_rejected() || it.is_label_rejected()) {
             occurrence = self
                 .commands
                 .record_failure(observed, executed.action, at, message);

@@ -6,6 +6,7 @@ mod backoff;
 mod commands;
 pub(super) mod delays;
 mod outcome;
+mod pin;
 pub(crate) mod pvcs;
 pub(crate) mod results;
 
@@ -96,6 +97,7 @@ async fn execute_action(
         Action::WriteRecord(record) => write_record(ctx, record).await,
         Action::SendCommand { to, uuid, command } => send_command(ctx, *to, *uuid, command).await,
         Action::SetRoleLabel { ordinal, role } => set_role_label(ctx, *ordinal, *role).await,
+        Action::PinPrimaryService { to } => pin::pin_primary_service(ctx, *to).await,
         Action::SetFallbackEndpoint { to } => update_fallback_endpoints(ctx, *to).await,
         Action::CreateInstance {
             ordinal,

@@ -125,7 +125,9 @@ impl ActionResults {
                 }
             }
             (Action::SendCommand { .. }, Ok(ActionOutcome::Done | ActionOutcome::Started))
-            | (Action::CreateInstance { .. }, Ok(_)) => delays.record_success(executed.action),
+            | (Action::CreateInstance { .. } | Action::SetRoleLabel { .. }, Ok(_)) => {
+                delays.record_success(executed.action);
+            }
             (_, Ok(_)) => {}
             (_, Err(error)) => {
                 if let ActionError::RecordMutated(cluster) = error {

@@ -16,14 +16,10 @@ pub(crate) fn action_event(observed: &Observed, executed: &ExecutedAction<'_>) -
         Action::WriteRecord(_) => return record_write_failure_event(executed),
         Action::SendCommand { to, command, .. } => (*to, command_event(observed, *to, command)),
         Action::SetRoleLabel { ordinal, .. } => (*ordinal, None),
-        Action::SetFallbackEndpoint { to } => {
+        Action::PinPrimaryService { to } | Action::SetFallbackEndpoint { to } => {
             let target = to.or(observed.record.primary_ordinal());
-            let event = to.map(|_| {
-                (
-                    EventReason::WritersLed,
-                    fallback_endpoints_message(observed),
-                )
-            });
+            let message = routing_message(observed, executed.action);
+            let event = to.map(|_| (EventReason::WritersLed, message));
             (target.unwrap_or(Ordinal(0)), event)
         }
         Action::CreateInstance { ordinal, .. } => {
@@ -88,6 +84,9 @@ fn describe_action(action: &Action, name: &str) -> String {
         Action::WriteRecord(_) => "update the HA record".to_owned(),
         Action::SendCommand { command, .. } => format!("run command {} on {name}", command.name()),
         Action::SetRoleLabel { .. } => format!("set the role label of {name}"),
+        Action::PinPrimaryService { .. } => {
+            format!("update the selector of the primary Service for {name}")
+        }
         Action::SetFallbackEndpoint { .. } => {
             format!("update the fallback EndpointSlice for {name}")
         }
@@ -109,11 +108,17 @@ fn record_write_failure_event(executed: &ExecutedAction<'_>) -> Option<HaEvent> 
     }
 }
 
-fn fallback_endpoints_message(observed: &Observed) -> String {
+fn routing_message(observed: &Observed, action: &Action) -> String {
+    let service = manifests::names::primary_service(&observed.cluster);
+    if matches!(action, Action::PinPrimaryService { .. }) {
+        return format!(
+            "The role labels were not updated in time. Until they are, Service {service} selects \
+             this Pod by its ordinal."
+        );
+    }
     format!(
-        "Service {} did not route to this Pod within 1 s of its role label being set. The \
-         operator added a fallback EndpointSlice until kube-controller-manager catches up.",
-        manifests::names::primary_service(&observed.cluster)
+        "Service {service} selects this Pod, but did not route to it in time. The operator added \
+         a fallback EndpointSlice until kube-controller-manager catches up."
     )
 }
 

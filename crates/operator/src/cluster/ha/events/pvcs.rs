@@ -51,6 +51,7 @@ pub(super) fn pvc_action_event(
         Action::WriteRecord(_)
         | Action::SendCommand { .. }
         | Action::SetRoleLabel { .. }
+        | Action::PinPrimaryService { .. }
         | Action::SetFallbackEndpoint { .. }
         | Action::CreateInstance { .. }
         | Action::DeletePod { .. } => None,

@@ -57,6 +57,8 @@ pub(super) struct SnapshotInputs<'a> {
     pub pvcs: Option<BTreeMap<String, Arc<PersistentVolumeClaim>>>,
     /// EndpointSlices of the cluster's Services by name.
     pub slices: BTreeMap<String, Arc<EndpointSlice>>,
+    /// The instance to which the primary Service is pinned.
+    pub pinned_primary: Option<Ordinal>,
     pub node: &'a dyn Fn(&str) -> Option<Arc<Node>>,
     /// Whether a Pod must be replaced for the spec to take effect.
     pub is_outdated: &'a dyn Fn(Ordinal, &KubePod) -> bool,
@@ -102,6 +104,7 @@ pub(super) fn observe(inputs: &SnapshotInputs<'_>) -> Observed {
         manual_fences: parse_manual_fence(inputs.cluster),
         unknown_annotations: unknown_annotations(inputs.cluster),
         primary_endpoints: route::observe_primary_route(&name, &inputs.slices),
+        pinned_primary: inputs.pinned_primary,
         namespace: inputs.cluster.namespace().unwrap_or_default(),
         waits: inputs.waits.clone(),
         spec: convert_spec(inputs.cluster, replicas),

@@ -47,6 +47,9 @@ impl Observer {
     ) -> Result<Observed, RecordParseError> {
         let caches = &cluster.context.caches;
         let record = read_ha_record(base)?;
+        let services = caches.services.for_cluster(&cluster.key);
+        let primary_service = services.get(&manifests::names::primary_service(&cluster.key.name));
+        let pinned = primary_service.and_then(|service| manifests::pinned_ordinal(service));
         let mut observed = observe(&SnapshotInputs {
             cluster: base,
             record: record.clone(),
@@ -55,6 +58,7 @@ impl Observer {
             pods: caches.pods.for_cluster_if_synced(&cluster.key),
             pvcs: caches.pvcs.for_cluster_if_synced(&cluster.key),
             slices: caches.endpoint_slices.for_cluster(&cluster.key),
+            pinned_primary: pinned.map(Ordinal),
             node: &|name| caches.node(name),
             is_outdated: &|ordinal, pod| {
                 let spec = resources.valid_spec.as_ref();

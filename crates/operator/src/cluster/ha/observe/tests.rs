@@ -89,6 +89,7 @@ fn snapshot_with_pvcs(
         pods: pods.map(|pods| pods.into_iter().map(by_name).collect()),
         pvcs: Some(pvcs.into_iter().map(named).collect()),
         slices: BTreeMap::new(),
+        pinned_primary: None,
         node: &|_| None,
         storage: None,
         is_outdated: &|_, pod| manifests::spec_hash(pod).is_some_and(|hash| hash != "h1"),

@@ -119,9 +119,7 @@ impl Applier {
         {
             return Err(ReconcileError::ForeignOwner { kind, name, owner });
         }
-        let mut value = to_manifest(desired);
-        let digest = digest(&value);
-        set_applied_hash(&mut value, &digest);
+        let (mut value, digest) = manifest_with_digest(desired);
         let live_value = live
             .as_deref()
             .map(|live| serde_json::to_value(live).unwrap_or_default());
@@ -251,6 +249,18 @@ impl ApplyOutcome {
             Self::Unchanged | Self::Created | Self::Conflicts(_) => None,
         }
     }
+}
+
+/// Whether applying `desired` would change nothing.
+pub(super) fn is_up_to_date<K: Namespaced + Serialize>(live: &K, desired: &K) -> bool {
+    matches_desired(&json!(live), &manifest_with_digest(desired).0)
+}
+
+fn manifest_with_digest<K: Namespaced + Serialize>(desired: &K) -> (Value, String) {
+    let mut value = to_manifest(desired);
+    let digest = digest(&value);
+    set_applied_hash(&mut value, &digest);
+    (value, digest)
 }
 
 /// Like [`Pass::write_delay`], but uses the higher limit if the object is missing.

@@ -1,0 +1,125 @@
+//! An admission webhook refuses the operator's updates while the primary changes.
+
+use std::time::Duration;
+
+use fake_api::fault::Fault;
+use katazuke_core::record::Ordinal;
+use manifests::labels::{ORDINAL, ROLE, SWITCHOVER};
+use serde_json::{Value, json};
+
+use crate::clusters::{WAIT_TIMEOUT, assert_idle, start_healthy_cluster};
+use crate::fake::test_env::{NAMESPACE, TestEnv};
+use crate::settings::update_spec;
+
+/// The message with which the fake API server refuses a request.
+const REFUSAL: &str = "refused by the test";
+
+fn refuse_writes(env: &TestEnv, plurals: &'static [&'static str]) {
+    env.api.set_faults(Some(Box::new(move |call| {
+        (call.is_write() && plurals.contains(&call.plural)).then_some(Fault::Reject(500))
+    })));
+}
+
+fn primary_service(env: &TestEnv) -> Value {
+    env.api.get("services", NAMESPACE, "shop-primary").unwrap()
+}
+
+/// The Pods that the primary Service selects.
+fn selected(env: &TestEnv) -> Vec<Value> {
+    let service = primary_service(env);
+    let selector = service["spec"]["selector"].as_object().unwrap();
+    let mut pods = env.api.all("pods");
+    pods.retain(|pod| {
+        let labels = &pod["metadata"]["labels"];
+        selector.iter().all(|(key, value)| labels[key] == *value)
+    });
+    pods.iter()
+        .map(|pod| pod["metadata"]["name"].clone())
+        .collect()
+}
+
+async fn wait_for_route_to_successor(env: &TestEnv, former: Ordinal) -> Ordinal {
+    let is_routed = |env: &TestEnv| {
+        env.primary("shop").is_some_and(|primary| primary != former)
+            && selected(env) == [env.status("shop")["primary"].clone()]
+            && env.condition("shop", "Available")["status"] == "True"
+    };
+    let description = "the Service selects only the new primary";
+    env.wait_until(description, Duration::from_secs(10), is_routed)
+        .await;
+    env.primary("shop").unwrap()
+}
+
+fn reports(env: &TestEnv, words: &str) -> bool {
+    env.status("shop")["why"].as_str().unwrap().contains(words)
+}
+
+#[tokio::test(start_paused = true)]
+async fn service_follows_the_primary_while_pod_updates_are_refused() {
+    let env = TestEnv::new(41, &[("shop", 3)]);
+    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let selector = primary_service(&env)["spec"]["selector"].clone();
+    let first = env.primary("shop").unwrap();
+    refuse_writes(&env, &["pods"]);
+    let before = env.api.writes().len();
+
+    env.with_model("shop", |model| model.kill_mysqld(first));
+    let second = wait_for_route_to_successor(&env, first).await;
+    // Only the labels are left to report once the former primary has rejoined.
+    env.wait_until("the status names the cause", WAIT_TIMEOUT, |env| {
+        reports(env, "by its ordinal") && reports(env, REFUSAL)
+    })
+    .await;
+    let mut writes = env.api.writes().split_off(before);
+    writes.retain(|write| write.contains("services/"));
+    assert_eq!(writes, ["PATCH services/shop-primary katazuke/services"]);
+
+    let template = json!({"primaryService": {"annotations": {"team": "shop"}}});
+    update_spec(&env, &template);
+    env.wait_until("the Service is annotated", WAIT_TIMEOUT, |env| {
+        primary_service(env)["metadata"]["annotations"]["team"] == "shop"
+    })
+    .await;
+    env.api.with_store(|store| {
+        let mut versions = store.history.iter().map(|change| &change.object);
+        let annotated = versions.find(|it| it["metadata"]["annotations"]["team"] == "shop");
+        let selector = &annotated.unwrap()["spec"]["selector"];
+        assert_eq!(selector[ORDINAL], second.to_string());
+        assert_eq!(selector[ROLE], Value::Null);
+    });
+
+    let third = (0..3).map(Ordinal).find(|it| ![first, second].contains(it));
+    env.api.change("mysqlclusters", "shop", |shop| {
+        shop["metadata"]["annotations"][SWITCHOVER] = json!(format!("r-1 to={}", third.unwrap()));
+    });
+    assert_eq!(Some(wait_for_route_to_successor(&env, second).await), third);
+
+    env.api.set_faults(None);
+    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
+    assert_eq!(primary_service(&env)["spec"]["selector"], selector);
+    assert_idle(&env).await;
+    assert_eq!(env.violation(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn cluster_is_unavailable_while_service_updates_are_refused_too() {
+    let env = TestEnv::new(42, &[("shop", 3)]);
+    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let first = env.primary("shop").unwrap();
+    refuse_writes(&env, &["pods", "services"]);
+
+    env.with_model("shop", |model| model.kill_mysqld(first));
+    env.wait_until("the status names the cause", WAIT_TIMEOUT, |env| {
+        reports(env, "does not select its Pod") && reports(env, REFUSAL)
+    })
+    .await;
+    for kind in ["Available", "Ready"] {
+        assert_eq!(env.condition("shop", kind)["status"], "False", "{kind}");
+    }
+
+    refuse_writes(&env, &["pods"]);
+    wait_for_route_to_successor(&env, first).await;
+}
