@@ -227,6 +227,7 @@ fn parse_instance(tokens: &Tokens, ordinal: Ordinal, record: &Record) -> Result<
         uid: format!("pod-{ordinal}"),
         deleting: tokens.has("deleting"),
         terminated: tokens.has("ended"),
+        killed: tokens.has("container-killed"),
         role: match tokens.get("role") {
             None => None,
             Some("primary") => Some(Role::Primary),

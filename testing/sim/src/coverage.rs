@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use katazuke_core::Situation;
 
 /// Events that must occur at least once in a default run.
-pub const REQUIRED_COUNTERS: [&str; 81] = [
+pub const REQUIRED_COUNTERS: [&str; 82] = [
     "acknowledged writes",
     "writes to unblock waiting commits",
     "writes blocked by waiting commits",
@@ -59,6 +59,7 @@ pub const REQUIRED_COUNTERS: [&str; 81] = [
     "API writes refused",
     "API writes delayed",
     "primary Service pinned or released",
+    "failovers after a container kill",
     "commits without acknowledgement",
     "mysqld killed",
     "power lost",

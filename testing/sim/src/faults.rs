@@ -314,9 +314,10 @@ impl Simulation {
             self.counters.increment("clones interrupted");
         }
         self.kill_process(id);
-        let Some(pod) = self.api.pods.get(&victim) else {
+        let Some(pod) = self.api.pods.get_mut(&victim) else {
             return;
         };
+        pod.killed = true;
         let uid = pod.uid.clone();
         let time = self.random_between(300, 3_000);
         self.schedule(

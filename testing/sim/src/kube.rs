@@ -20,6 +20,8 @@ pub(crate) struct Pod {
     pub(crate) unschedulable: bool,
     pub(crate) role: Option<Role>,
     pub(crate) deleting: bool,
+    /// The kubelet reports that the container was killed.
+    pub(crate) killed: bool,
     /// Set once the container has started and has an address.
     pub(crate) process: Option<usize>,
 }

@@ -23,6 +23,7 @@ impl Simulation {
             unschedulable: self.is_cordoned(ordinal),
             role: None,
             deleting: false,
+            killed: false,
             process: None,
         };
         self.api.pods.insert(ordinal, pod);
@@ -63,6 +64,7 @@ impl Simulation {
         let process = self.start_process(ordinal, uid, generation, incarnation);
         if let Some(pod) = self.api.pods.get_mut(&ordinal) {
             pod.process = Some(process);
+            pod.killed = false;
             if std::mem::take(&mut pod.unschedulable) {
                 self.counters.increment("Pods kept away by a cordon");
             }

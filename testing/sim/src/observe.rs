@@ -96,6 +96,7 @@ impl Simulation {
                 uid: pod.uid.clone(),
                 deleting: pod.deleting,
                 terminated: false,
+                killed: pod.killed,
                 role: pod.role,
                 outdated: pod.generation != wanted || pod.revision != self.api.revision,
                 problem: pod.unschedulable.then(|| "the node is cordoned".to_owned()),

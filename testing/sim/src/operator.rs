@@ -343,6 +343,9 @@ impl Simulation {
         if judgement.why.contains("no switchover completed within") && changed {
             self.counters.increment("failovers due to a full disk");
         }
+        if judgement.why.starts_with("The container of the primary") && changed {
+            self.counters.increment("failovers after a container kill");
+        }
         if judgement.why.contains("may have been confirmed to clients") && changed {
             self.counters
                 .increment("errant transactions possibly acknowledged");

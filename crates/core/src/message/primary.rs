@@ -26,6 +26,9 @@ impl Render for PrimaryFailure {
             Self::MysqldExited => {
                 format!("mysqld on the primary {primary} has exited, which interrupts service.")
             }
+            Self::ContainerKilled => format!(
+                "The container of the primary {primary} was killed, which interrupts service."
+            ),
             Self::SlowStart => format!(
                 "mysqld on the primary {primary} is still starting, and a replica is ready to take over."
             ),

@@ -355,6 +355,7 @@ fn write_pod(line: &mut LineBuilder, pod: &Pod) {
     line.value_if("role", pod.role.map(role_keyword));
     line.flag_if(pod.deleting, "deleting");
     line.flag_if(pod.terminated, "ended");
+    line.flag_if(pod.killed, "container-killed");
     line.flag_if(pod.outdated, "outdated");
     line.quoted("trouble", pod.problem.as_deref());
     let reason = pod.problem_reason.as_deref();

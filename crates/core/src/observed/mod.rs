@@ -134,6 +134,7 @@ pub struct Instance {
 
 /// The state of a Pod that is relevant to clustering.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Pod {
     /// The Pod's UID, for delete preconditions.
     pub uid: String,
@@ -141,6 +142,8 @@ pub struct Pod {
     pub deleting: bool,
     /// All containers have terminated permanently, or the node is declared out of service.
     pub terminated: bool,
+    /// SIGKILL ended the container of the agent and mysqld, and it has not been restarted.
+    pub killed: bool,
     pub role: Option<Role>,
     /// The Pod was created from an outdated spec.
     pub outdated: bool,

@@ -18,6 +18,7 @@ pub enum ContactFailure {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PrimaryFailure {
     MysqldExited,
+    ContainerKilled,
     SlowStart,
     DataLost(Uuid),
     Unresponsive,

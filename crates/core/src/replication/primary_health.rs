@@ -131,6 +131,9 @@ pub fn detect_failure(observed: &Observed, primary: &Member) -> FailureVerdict {
         PrimaryState::Unresponsive { .. } => {
             confirm_with_replicas(observed, PrimaryFailure::Unresponsive)
         }
+        PrimaryState::Unreachable { .. } if is_container_killed(observed, primary) => {
+            FailureVerdict::Confirmed(PrimaryFailure::ContainerKilled)
+        }
         // The members' timers also count, because the operator's restarts with every Pod and stays
         // at 0 ms for a Pod without an IP address.
         PrimaryState::Unreachable {
@@ -144,6 +147,21 @@ pub fn detect_failure(observed: &Observed, primary: &Member) -> FailureVerdict {
             confirm_with_replicas(observed, PrimaryFailure::Unreachable(reason))
         }
     }
+}
+
+/// Whether the kubelet reports a kill of the agent together with mysqld, as in an OOM kill on
+/// cgroup v2. A Pod's status can be stale, so no member may still be connected to the primary.
+/// If no failover is possible, the restart of the container is the remedy and gets the usual time.
+fn is_container_killed(observed: &Observed, primary: &Member) -> bool {
+    let instance = observed.instances.get(&primary.ordinal);
+    let pod = instance.and_then(|instance| instance.pod.present());
+    let is_connected = |member: &Member| {
+        let server = observed.server(member.ordinal);
+        server.is_some_and(|server| server.replication_from(primary.uuid).is_some())
+    };
+    pod.is_some_and(|pod| pod.killed)
+        && !observed.record.ackers.iter().any(is_connected)
+        && check_failover_possible(observed).is_ok()
 }
 
 /// Treats a primary with a full volume as failed if the switchover has timed out and a member has

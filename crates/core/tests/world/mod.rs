@@ -370,6 +370,7 @@ impl ClusterModel {
             deleting: false,
             terminated: false,
             role: None,
+            killed: false,
             outdated: false,
             problem: None,
             problem_reason: None,

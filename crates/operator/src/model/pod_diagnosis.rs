@@ -107,6 +107,26 @@ fn diagnose_from_status(pod: &Pod) -> Option<PodDiagnosis> {
     })
 }
 
+/// Whether SIGKILL ended the latest run of the container of the agent and mysqld. After any other
+/// exit, mysqld may have shut down and confirmed commits that no replica has.
+pub(crate) fn is_mysqld_container_killed(pod: &Pod) -> bool {
+    const SIGKILL_EXIT_CODE: i32 = 128 + 9;
+    let latest_exit_code = || {
+        let all = pod.status.as_ref()?.container_statuses.as_ref()?;
+        let container = all
+            .iter()
+            .find(|it| it.name == manifests::MYSQLD_CONTAINER)?;
+        let current = container.state.as_ref()?;
+        // During a restart backoff, the kubelet moves the exit to `lastState`.
+        let latest = match current.waiting {
+            Some(_) => container.last_state.as_ref()?,
+            None => current,
+        };
+        Some(latest.terminated.as_ref()?.exit_code)
+    };
+    latest_exit_code() == Some(SIGKILL_EXIT_CODE)
+}
+
 /// A container beside mysqld affects the Pod's readiness, but not replication.
 fn is_sidecar(pod: &Pod, container: &ContainerStatus) -> bool {
     let is_mysqld = |container: &ContainerStatus| container.name == manifests::MYSQLD_CONTAINER;
@@ -195,6 +215,24 @@ mod tests {
             container("mysqld", json!({"running": {}})),
         ]}));
         assert_eq!(diagnose_from_status(&pod), None);
+    }
+
+    #[test]
+    fn only_a_kill_of_the_current_mysqld_container_counts() {
+        let exit = |code: i32| json!({"terminated": {"exitCode": code}});
+        let backoff = json!({"waiting": {"reason": "CrashLoopBackOff"}});
+        for (name, state, last, expected) in [
+            ("mysqld", exit(137), exit(0), true),
+            ("mysqld", backoff.clone(), exit(137), true),
+            ("mysqld", json!({"running": {}}), exit(137), false),
+            ("mysqld", exit(0), exit(137), false),
+            ("mysqld", backoff, exit(1), false),
+            ("exporter", exit(137), exit(137), false),
+        ] {
+            let container = json!({"name": name, "state": state, "lastState": last});
+            let pod = pod(&json!({"containerStatuses": [container]}));
+            assert_eq!(is_mysqld_container_killed(&pod), expected, "{container}");
+        }
     }
 
     fn pod(status: &serde_json::Value) -> Pod {

@@ -75,6 +75,7 @@ impl ModelState {
                 uid: format!("p{index}"),
                 deleting: false,
                 terminated: false,
+                killed: false,
                 role: None,
                 outdated: false,
                 problem: None,

@@ -82,6 +82,7 @@ impl ModelServers {
             unschedulable: false,
             role: None,
             deleting: false,
+            killed: false,
             process: Some(id),
         };
         self.world.api.pods.insert(ordinal, pod);

@@ -364,6 +364,7 @@ fn observe_pod(inputs: &SnapshotInputs<'_>, ordinal: Ordinal, pod: &KubePod) -> 
         uid: pod.uid().unwrap_or_default(),
         deleting: pod.metadata.deletion_timestamp.is_some(),
         terminated: is_pod_terminated(pod) || is_node_out_of_service(inputs, pod),
+        killed: pod_diagnosis::is_mysqld_container_killed(pod),
         role: inputs.role_labels.current_role(ordinal, pod),
         outdated: (inputs.is_outdated)(ordinal, pod),
         problem_reason: diagnosis.as_ref().map(|diagnosis| diagnosis.reason.clone()),
