@@ -2,24 +2,24 @@
 //! writes to an observer and applies timeouts. A missing leadership check elsewhere therefore
 //! cannot cause a write during another leader's term. Reads and Lease updates are always allowed.
 
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use http::{Method, Request};
 use kube::client::Body;
+use tokio::time::Instant;
 use tower::{BoxError, Layer, Service};
 
 use crate::lease::{LeaderTerm, NotLeader};
+use crate::timeouts::{MAX_TIMEOUT, Timeouts};
 
-/// Timeout for single-object requests. A request that timed out may still have been applied, so
-/// callers read the object again before retrying.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for lists, which may be large, and for establishing a watch.
 const LIST_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// An API request timed out and its outcome is unknown.
+/// An API request timed out. It may still have been applied, so callers read the object again
+/// before retrying.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the API server did not respond within {} s", .0.as_secs())]
 pub struct ApiTimeout(Duration);
@@ -36,17 +36,14 @@ impl CurrentTerm {
 
     /// Replaces the current term.
     pub fn set(&self, term: LeaderTerm) {
-        *self
-            .0
-            .write()
-            .unwrap_or_else(std::sync::PoisonError::into_inner) = term;
+        *self.0.write().unwrap_or_else(PoisonError::into_inner) = term;
     }
 
     /// Fails if another replica may hold the Lease.
     pub fn check(&self) -> Result<(), NotLeader> {
         self.0
             .read()
-            .unwrap_or_else(std::sync::PoisonError::into_inner)
+            .unwrap_or_else(PoisonError::into_inner)
             .check()
     }
 }
@@ -74,6 +71,7 @@ impl<S> Layer<S> for LeaderOnlyLayer {
         LeaderOnlyService {
             inner,
             layer: self.clone(),
+            timeouts: Arc::default(),
         }
     }
 }
@@ -83,6 +81,11 @@ impl<S> Layer<S> for LeaderOnlyLayer {
 pub struct LeaderOnlyService<S> {
     inner: S,
     layer: LeaderOnlyLayer,
+    timeouts: Arc<Mutex<Timeouts>>,
+}
+
+fn lock(timeouts: &Mutex<Timeouts>) -> MutexGuard<'_, Timeouts> {
+    timeouts.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl<S, B> Service<Request<Body>> for LeaderOnlyService<S>
@@ -115,14 +118,22 @@ where
         }
         let written = is_write.then(|| WriteTarget::from_path(path)).flatten();
         let observer = self.layer.observer.clone();
+        let class = RequestClass::of(&request);
+        let timeouts = self.timeouts.clone();
         let limit = if is_list(request.uri()) {
             LIST_TIMEOUT
+        } else if path.resource == "leases" {
+            // The elector repeats a request that hangs.
+            MAX_TIMEOUT
         } else {
-            REQUEST_TIMEOUT
+            lock(&timeouts).get(&class)
         };
         let response = self.inner.call(request);
         Box::pin(async move {
-            let response = match tokio::time::timeout(limit, response).await {
+            let sent_at = Instant::now();
+            let response = tokio::time::timeout(limit, response).await;
+            lock(&timeouts).record(class, sent_at.elapsed());
+            let response = match response {
                 Ok(response) => response.map_err(Into::into)?,
                 Err(_) => return Err(ApiTimeout(limit).into()),
             };
@@ -146,11 +157,31 @@ fn is_list(uri: &http::Uri) -> bool {
     parts.any(|part| part.starts_with("limit=") || part.starts_with("watch="))
 }
 
+/// The requests that an admission webhook is likely to delay alike.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RequestClass {
+    verb: String,
+    resource: String,
+    namespace: String,
+}
+
+impl RequestClass {
+    pub fn of<B>(request: &Request<B>) -> Self {
+        let target = RequestTarget::from_path(request.uri().path());
+        Self {
+            verb: request.method().to_string(),
+            resource: target.resource.to_owned(),
+            namespace: target.namespace.unwrap_or_default().to_owned(),
+        }
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct RequestTarget<'p> {
     resource: &'p str,
-    /// Namespace and name, if the target is a single object.
-    object: Option<(&'p str, &'p str)>,
+    namespace: Option<&'p str>,
+    /// Set if the target is a single object in a namespace.
+    name: Option<&'p str>,
 }
 
 impl<'p> RequestTarget<'p> {
@@ -162,15 +193,18 @@ impl<'p> RequestTarget<'p> {
         match (rest.next(), rest.next(), rest.next(), rest.next()) {
             (Some("namespaces"), Some(namespace), Some(resource), name) => Self {
                 resource,
-                object: name.map(|name| (namespace, name)),
+                namespace: Some(namespace),
+                name,
             },
             (Some(resource), _, _, _) => Self {
                 resource,
-                object: None,
+                namespace: None,
+                name: None,
             },
             (None, _, _, _) => Self {
                 resource: "unknown",
-                object: None,
+                namespace: None,
+                name: None,
             },
         }
     }
@@ -185,7 +219,7 @@ struct WriteTarget {
 
 impl WriteTarget {
     fn from_path(path: RequestTarget<'_>) -> Option<Self> {
-        let (namespace, name) = path.object?;
+        let (namespace, name) = path.namespace.zip(path.name)?;
         Some(Self {
             resource: path.resource.to_owned(),
             namespace: namespace.to_owned(),
@@ -201,8 +235,8 @@ mod tests {
     #[test]
     fn parses_request_target_from_path() {
         let read = |path| {
-            let RequestTarget { resource, object } = RequestTarget::from_path(path);
-            (resource, object)
+            let target = RequestTarget::from_path(path);
+            (target.resource, target.namespace.zip(target.name))
         };
         let pod = ("pods", Some(("db", "shop-0")));
         assert_eq!(read("/api/v1/namespaces/db/pods/shop-0"), pod);

@@ -1,14 +1,18 @@
-//! Leader election with a six-second Lease.
+//! Leader election with a Lease of six seconds, or longer while its writes are slow.
 //!
 //! Only the local monotonic clock is used, so clock skew between nodes is harmless. The leader
 //! measures from before it sent the renewal, and a standby from when it saw the Lease change. Every
 //! API write and agent command calls [`LeaderTerm::check`] first, so a leader that lost the Lease
 //! stops immediately.
+//!
+//! Each write states its own duration, and standbys of every release wait for the stored one. A
+//! longer Lease therefore only delays a takeover.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::api::{ObjectMeta, PostParams};
@@ -16,15 +20,16 @@ use kube::{Api, Client};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-const LEASE_DURATION_SECONDS: i32 = 6;
+use crate::lease_timing::{
+    EXPIRY_MARGIN, LeaseError, MIN_DURATION, WriteLatencies, first_response,
+};
+
 /// How often the leader renews the Lease and a standby polls it.
 const RENEW_INTERVAL: Duration = Duration::from_millis(1500);
-/// Leaves a second of the term to retry a renewal that hangs.
-const REQUEST_TIMEOUT: Duration = Duration::from_millis(2500);
 /// The time from the start of a failed renewal to the next attempt.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
-/// The leader stops this long before a standby may take over.
-const EXPIRY_MARGIN: Duration = Duration::from_secs(1);
+/// Fits into the termination grace period of the Pod.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(7);
 
 /// One period of leadership, checked before every side effect.
 #[derive(Debug, Clone)]
@@ -74,11 +79,20 @@ impl LeaderTerm {
         self.ended.clone()
     }
 
-    fn extend(&self, requested_at: Instant) {
-        let conflicting = Duration::from_secs(u64::from(LEASE_DURATION_SECONDS.unsigned_abs()))
-            .saturating_sub(EXPIRY_MARGIN);
-        let until = requested_at.duration_since(self.started_at) + conflicting;
-        self.expires_after_ms.store(millis(until), Ordering::SeqCst);
+    fn extend(&self, requested_at: Instant, lease_duration: Duration) {
+        let until = self.expiry_ms(requested_at, lease_duration);
+        self.expires_after_ms.store(until, Ordering::SeqCst);
+    }
+
+    /// Must precede a write, which may shorten the Lease even if its response is lost.
+    fn limit_to(&self, lease_duration: Duration) {
+        let until = self.expiry_ms(Instant::now(), lease_duration);
+        self.expires_after_ms.fetch_min(until, Ordering::SeqCst);
+    }
+
+    fn expiry_ms(&self, requested_at: Instant, lease_duration: Duration) -> u64 {
+        let length = lease_duration.saturating_sub(EXPIRY_MARGIN);
+        millis(requested_at.duration_since(self.started_at) + length)
     }
 
     fn remaining(&self) -> Duration {
@@ -105,30 +119,18 @@ pub struct LeaderElector {
     last_change: Option<(String, Instant)>,
     /// The Lease as this process last wrote it. Cleared by any failure.
     last_written: Option<Lease>,
+    /// The write in flight. If the term expires first, its response can start the next one.
+    pending_write: Option<BoxFuture<'static, Result<(Lease, Instant), LeaseError>>>,
+    latencies: WriteLatencies,
 }
 
 /// The result of trying to acquire or renew the Lease.
 enum LeaseOutcome {
-    /// The write that was sent at this time succeeded.
-    Acquired(Instant),
+    /// The write that was sent at this time, with this duration, succeeded.
+    Acquired(Instant, Duration),
     HeldBy(String),
     /// The Lease changed since it was read, possibly by this process's own timed-out write.
     Conflict,
-}
-
-#[derive(Debug, thiserror::Error)]
-enum LeaseError {
-    #[error(transparent)]
-    Api(#[from] kube::Error),
-    #[error("the API server did not respond in time")]
-    Timeout,
-}
-
-async fn with_timeout<T>(
-    request: impl Future<Output = Result<T, kube::Error>>,
-) -> Result<T, LeaseError> {
-    let response = tokio::time::timeout(REQUEST_TIMEOUT, request).await;
-    Ok(response.map_err(|_| LeaseError::Timeout)??)
 }
 
 impl LeaderElector {
@@ -140,6 +142,8 @@ impl LeaderElector {
             identity,
             last_change: None,
             last_written: None,
+            pending_write: None,
+            latencies: WriteLatencies::default(),
         }
     }
 
@@ -147,13 +151,25 @@ impl LeaderElector {
     pub async fn acquire(&mut self, stop: &CancellationToken) -> Option<LeaderTerm> {
         self.last_written = None;
         loop {
-            match self.try_acquire_or_renew().await {
-                Ok(LeaseOutcome::Acquired(requested_at)) => {
+            let inactive = LeaderTerm::inactive();
+            let attempt = self.try_acquire_or_renew(&inactive);
+            let Some(outcome) = stop.run_until_cancelled(attempt).await else {
+                if self.pending_write.is_some() {
+                    self.release().await;
+                }
+                return None;
+            };
+            match outcome {
+                Ok(LeaseOutcome::Acquired(requested_at, duration)) => {
                     let term = LeaderTerm {
                         started_at: requested_at,
-                        ..LeaderTerm::inactive()
+                        ..inactive
                     };
-                    term.extend(requested_at);
+                    term.extend(requested_at, duration);
+                    if term.remaining() <= requested_at.elapsed() {
+                        // The term would expire during its first renewal. Write a longer Lease.
+                        continue;
+                    }
                     tracing::info!(identity = self.identity, "acquired the leader Lease");
                     return Some(term);
                 }
@@ -184,14 +200,18 @@ impl LeaderElector {
             }
             next_attempt = Instant::now() + RETRY_INTERVAL;
             let outcome = match term.check() {
-                Ok(()) => tokio::time::timeout(term.remaining(), self.try_acquire_or_renew())
-                    .await
-                    .ok(),
+                Ok(()) => {
+                    let renewal = before_expiry(term, self.try_acquire_or_renew(term));
+                    let Some(outcome) = stop.run_until_cancelled(renewal).await else {
+                        break;
+                    };
+                    outcome
+                }
                 Err(NotLeader) => None,
             };
             match outcome.filter(|_| term.check().is_ok()) {
-                Some(Ok(LeaseOutcome::Acquired(requested_at))) => {
-                    term.extend(requested_at);
+                Some(Ok(LeaseOutcome::Acquired(requested_at, duration))) => {
+                    term.extend(requested_at, duration);
                     next_attempt = requested_at + RENEW_INTERVAL;
                 }
                 Some(Ok(LeaseOutcome::HeldBy(holder))) => {
@@ -214,7 +234,12 @@ impl LeaderElector {
     /// Releases the Lease so that a standby need not wait for it to expire. Call this only after
     /// all tasks of the term have stopped.
     pub async fn release(&mut self) {
+        let pending_write = self.pending_write.take();
         let releasing = async {
+            if let Some(write) = pending_write {
+                // It would conflict with the release. The read below shows its result.
+                let _ = write.await;
+            }
             let mut lease = self.api.get(&self.name).await?;
             let spec = lease.spec.get_or_insert_default();
             if spec.holder_identity.as_deref() != Some(&self.identity) {
@@ -226,57 +251,46 @@ impl LeaderElector {
                 .await
                 .map(|_| ())
         };
-        match with_timeout(releasing).await {
-            Ok(()) => tracing::info!("released the leader Lease"),
+        match tokio::time::timeout(RELEASE_TIMEOUT, releasing).await {
+            Ok(Ok(())) => tracing::info!("released the leader Lease"),
+            Ok(Err(error)) => tracing::warn!(%error, "failed to release the leader Lease"),
             Err(error) => tracing::warn!(%error, "failed to release the leader Lease"),
         }
     }
 
     /// Acquires or renews the Lease unless another replica holds it and it has not expired.
     /// A renewal is a single request, because the resource version detects other writers.
-    async fn try_acquire_or_renew(&mut self) -> Result<LeaseOutcome, LeaseError> {
-        let current = match self.last_written.take() {
-            Some(lease) => Some(lease),
-            None => with_timeout(self.api.get_opt(&self.name)).await?,
-        };
-        let params = PostParams::default();
-        let requested_at = Instant::now();
-        let Some(mut lease) = current else {
-            let lease = Lease {
-                metadata: ObjectMeta {
-                    name: Some(self.name.clone()),
-                    ..ObjectMeta::default()
-                },
-                spec: Some(self.lease_spec(0)),
-            };
-            let response = with_timeout(self.api.create(&params, &lease)).await;
-            return self.outcome_of_write(response, requested_at);
-        };
-        let spec = lease.spec.clone().unwrap_or_default();
-        let holder = spec.holder_identity.clone().unwrap_or_default();
-        let is_holder = holder == self.identity;
-        if !is_holder && !holder.is_empty() && !self.has_expired(&lease, &spec) {
-            return Ok(LeaseOutcome::HeldBy(holder));
-        }
-        let transitions = spec.lease_transitions.unwrap_or(0) + i32::from(!is_holder);
-        let acquired = spec.acquire_time.filter(|_| is_holder);
-        lease.spec = Some(LeaseSpec {
-            acquire_time: acquired.or(Some(now())),
-            ..self.lease_spec(transitions)
-        });
-        let response = with_timeout(self.api.replace(&self.name, &params, &lease)).await;
-        self.outcome_of_write(response, requested_at)
-    }
-
-    fn outcome_of_write(
+    async fn try_acquire_or_renew(
         &mut self,
-        response: Result<Lease, LeaseError>,
-        requested_at: Instant,
+        term: &LeaderTerm,
     ) -> Result<LeaseOutcome, LeaseError> {
+        let write = if let Some(write) = &mut self.pending_write {
+            write
+        } else {
+            let interval = self.latencies.resend_interval();
+            let current = if let Some(lease) = self.last_written.take() {
+                Some(lease)
+            } else {
+                let (api, name) = (&self.api, &self.name);
+                first_response(interval, || api.get_opt(name)).await?.0
+            };
+            if let Some(holder) = current.as_ref().and_then(|it| self.other_holder(it)) {
+                self.latencies = WriteLatencies::default();
+                return Ok(LeaseOutcome::HeldBy(holder));
+            }
+            let lease = self.next_lease(current);
+            term.limit_to(stored_duration(&lease));
+            let write = write_lease(self.api.clone(), lease, interval);
+            self.pending_write.insert(Box::pin(write))
+        };
+        let response = write.await;
+        self.pending_write = None;
         match response {
-            Ok(lease) => {
+            Ok((lease, requested_at)) => {
+                let duration = stored_duration(&lease);
+                self.latencies.record(requested_at.elapsed());
                 self.last_written = Some(lease);
-                Ok(LeaseOutcome::Acquired(requested_at))
+                Ok(LeaseOutcome::Acquired(requested_at, duration))
             }
             Err(LeaseError::Api(kube::Error::Api(status))) if status.code == 409 => {
                 Ok(LeaseOutcome::Conflict)
@@ -285,16 +299,18 @@ impl LeaderElector {
         }
     }
 
+    /// The replica that holds the Lease, unless it is this one or the Lease has expired.
+    fn other_holder(&mut self, lease: &Lease) -> Option<String> {
+        let holder = lease.spec.as_ref()?.holder_identity.clone()?;
+        (!holder.is_empty() && holder != self.identity && !self.has_expired(lease))
+            .then_some(holder)
+    }
+
     /// Whether the Lease has been unchanged for its full duration, by the local clock.
-    fn has_expired(&mut self, lease: &Lease, spec: &LeaseSpec) -> bool {
+    fn has_expired(&mut self, lease: &Lease) -> bool {
         let version = lease.metadata.resource_version.clone().unwrap_or_default();
         match &self.last_change {
-            Some((seen, since)) if *seen == version => {
-                let length = spec
-                    .lease_duration_seconds
-                    .unwrap_or(LEASE_DURATION_SECONDS);
-                since.elapsed() >= Duration::from_secs(u64::from(length.unsigned_abs()))
-            }
+            Some((seen, since)) if *seen == version => since.elapsed() >= stored_duration(lease),
             Some(_) | None => {
                 self.last_change = Some((version, Instant::now()));
                 false
@@ -302,16 +318,71 @@ impl LeaderElector {
         }
     }
 
-    fn lease_spec(&self, transitions: i32) -> LeaseSpec {
-        LeaseSpec {
+    /// The Lease with this process as its holder.
+    fn next_lease(&self, current: Option<Lease>) -> Lease {
+        let is_new = current.is_none();
+        let mut lease = current.unwrap_or_else(|| Lease {
+            metadata: ObjectMeta {
+                name: Some(self.name.clone()),
+                ..ObjectMeta::default()
+            },
+            spec: None,
+        });
+        let stored = stored_duration(&lease);
+        let duration = self.latencies.lease_duration(stored);
+        if duration > stored {
+            let seconds = duration.as_secs();
+            tracing::info!(seconds, "lengthening the leader Lease: its writes are slow");
+        }
+        let spec = lease.spec.take().unwrap_or_default();
+        let is_holder = spec.holder_identity.as_ref() == Some(&self.identity);
+        let transitions = spec.lease_transitions.unwrap_or(0) + i32::from(!is_holder && !is_new);
+        lease.spec = Some(LeaseSpec {
             holder_identity: Some(self.identity.clone()),
-            lease_duration_seconds: Some(LEASE_DURATION_SECONDS),
-            acquire_time: Some(now()),
+            lease_duration_seconds: i32::try_from(duration.as_secs()).ok(),
+            acquire_time: spec.acquire_time.filter(|_| is_holder).or(Some(now())),
             renew_time: Some(now()),
             lease_transitions: Some(transitions),
             ..LeaseSpec::default()
+        });
+        lease
+    }
+}
+
+/// Runs `work` until the term expires. `work` may shorten the term.
+async fn before_expiry<T>(term: &LeaderTerm, work: impl Future<Output = T>) -> Option<T> {
+    let mut work = std::pin::pin!(work);
+    while term.check().is_ok() {
+        let wait = term.remaining().min(RENEW_INTERVAL);
+        if let Ok(result) = tokio::time::timeout(wait, &mut work).await {
+            return Some(result);
         }
     }
+    None
+}
+
+/// Repeating the write is safe: all copies have the same resource version, so only one succeeds.
+async fn write_lease(
+    api: Api<Lease>,
+    lease: Lease,
+    resend_interval: Duration,
+) -> Result<(Lease, Instant), LeaseError> {
+    let (api, lease, params) = (&api, &lease, &PostParams::default());
+    let name = lease.metadata.name.as_deref().unwrap_or_default();
+    let send = move || async move {
+        match lease.metadata.resource_version {
+            Some(_) => api.replace(name, params, lease).await,
+            None => api.create(params, lease).await,
+        }
+    };
+    first_response(resend_interval, send).await
+}
+
+fn stored_duration(lease: &Lease) -> Duration {
+    let seconds = lease.spec.as_ref().and_then(|it| it.lease_duration_seconds);
+    seconds.map_or(MIN_DURATION, |it| {
+        Duration::from_secs(it.unsigned_abs().into())
+    })
 }
 
 /// Wall-clock timestamps in the Lease are informational. The election does not use them.
@@ -342,9 +413,9 @@ mod tests {
             started_at: earlier,
             ..LeaderTerm::inactive()
         };
-        term.extend(earlier);
+        term.extend(earlier, MIN_DURATION);
         assert_eq!(term.check(), Err(NotLeader));
-        term.extend(requested_at);
+        term.extend(requested_at, MIN_DURATION);
         assert_eq!(term.check(), Ok(()));
     }
 }

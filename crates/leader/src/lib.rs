@@ -6,8 +6,10 @@ pub mod events;
 pub mod health;
 pub mod leader_only;
 pub mod lease;
+mod lease_timing;
 pub mod process;
+mod timeouts;
 
-pub use leader_only::{CurrentTerm, LeaderOnlyLayer, WriteObserver};
+pub use leader_only::{CurrentTerm, LeaderOnlyLayer, RequestClass, WriteObserver};
 pub use lease::{LeaderElector, LeaderTerm, NotLeader};
 pub use process::ProcessError;

@@ -106,3 +106,72 @@ async fn outage_ends_the_term_before_a_standby_takes_over() {
         assert_eq!(tokio::join!(ended, taken_over), (5000, 6000), "{fault:?}");
     }
 }
+
+fn delay_writes(api: &FakeApi, seconds: u64) {
+    let delay = Fault::Delay(Duration::from_secs(seconds));
+    api.set_faults(Some(Box::new(move |call| call.is_write().then_some(delay))));
+}
+
+fn lease_seconds(api: &FakeApi) -> u64 {
+    let lease = api.get("leases", "ops", "operator").unwrap();
+    lease["spec"]["leaseDurationSeconds"].as_u64().unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn lease_is_longer_only_while_writes_are_slow() {
+    for (delay, duration) in [(3, 12), (10, 33), (30, 93)] {
+        let api = FakeApi::default();
+        delay_writes(&api, delay);
+        let ((mut leader, _), (mut standby, _)) = (elector(&api, "a"), elector(&api, "b"));
+        let stop = CancellationToken::new();
+        let started_at = Instant::now();
+        let acquired = timeout(Duration::from_mins(2), leader.acquire(&stop)).await;
+        let term = acquired.unwrap().unwrap();
+        assert_eq!(started_at.elapsed().as_secs(), 2 * delay);
+        let checks = async {
+            tokio::time::sleep_until(started_at + Duration::from_mins(5)).await;
+            assert_eq!(lease_seconds(&api), duration);
+            api.set_faults(None);
+            tokio::time::sleep(Duration::from_secs(delay + 15)).await;
+            assert_eq!(lease_seconds(&api), 6);
+        };
+        tokio::select! {
+            () = checks => {}
+            () = leader.keep_renewing(&term, &stop) => unreachable!("the term ended at {delay} s"),
+            _ = standby.acquire(&stop) => unreachable!("the standby took over at {delay} s"),
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn start_of_a_delay_interrupts_leadership_for_a_second() {
+    let api = FakeApi::default();
+    let (mut leader, _) = elector(&api, "a");
+    let term = acquire(&mut leader).await;
+    delay_writes(&api, 3);
+    assert!(!keeps_term(&mut leader, &term).await);
+    let ended_at = Instant::now();
+    let term = acquire(&mut leader).await;
+    assert_eq!(ended_at.elapsed(), Duration::from_secs(1));
+    assert!(keeps_term(&mut leader, &term).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unconfirmed_shorter_lease_ends_the_term_before_a_standby_takes_over() {
+    let api = FakeApi::default();
+    delay_writes(&api, 10);
+    let ((mut leader, _), (mut standby, _)) = (elector(&api, "a"), elector(&api, "b"));
+    let term = acquire(&mut leader).await;
+    let mut once = Some(Fault::LoseResponse);
+    api.set_faults(Some(Box::new(move |call| {
+        let spec = &call.body["spec"];
+        let shortens = spec["holderIdentity"] == "a" && spec["leaseDurationSeconds"] == 6;
+        shortens.then(|| once.take().unwrap_or(Fault::Hang))
+    })));
+    let taken_over = async {
+        acquire(&mut standby).await;
+        term.ended().is_cancelled()
+    };
+    let outcome = tokio::join!(keeps_term(&mut leader, &term), taken_over);
+    assert_eq!(outcome, (false, true));
+}

@@ -9,39 +9,47 @@ use k8s_openapi::api::coordination::v1::Lease;
 use kube::{Api, ResourceExt};
 use manifests::labels;
 use serde_json::Value;
+use tokio::time::Instant;
 
 use super::unmanaged_status::UnmanagedReport;
 use crate::context::Context;
 use crate::context::shard::Shard;
 use crate::events::{ClusterEvent, EventReason};
 
-/// A shard is inactive if its Lease has not changed between two checks.
+/// A shard is inactive if its Lease has expired and has not changed between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Runs until it is dropped. `namespace` holds the Leases.
 pub(crate) async fn report_inactive_shards(context: Arc<Context>, namespace: String) {
     let leases: Api<Lease> = Api::namespaced(context.client.clone(), &namespace);
-    let mut previous: BTreeMap<Shard, Option<String>> = BTreeMap::new();
+    let mut previous: BTreeMap<Shard, (Option<String>, Instant)> = BTreeMap::new();
     loop {
         let mut versions = BTreeMap::new();
         let mut inactive = 0;
         for (shard, clusters) in clusters_by_named_shard(&context) {
-            let version = match leases.get(&shard.lease_name()).await {
-                Ok(lease) => lease.resource_version(),
+            let lease = match leases.get(&shard.lease_name()).await {
+                Ok(lease) => lease,
                 // The operator may read only the Leases of the installed shards.
-                Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => None,
+                Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => {
+                    Lease::default()
+                }
                 Err(error) => {
                     tracing::warn!(%error, shard = shard.name(), "failed to read a shard's Lease");
                     continue;
                 }
             };
-            if previous.get(&shard) == Some(&version) {
+            let version = lease.resource_version();
+            let seconds = lease.spec.and_then(|it| it.lease_duration_seconds);
+            let duration = Duration::from_secs(seconds.unwrap_or(0).unsigned_abs().into());
+            let unchanged = previous.get(&shard).filter(|(seen, _)| *seen == version);
+            let since = unchanged.map(|(_, since)| *since);
+            if since.is_some_and(|since| since.elapsed() >= duration) {
                 inactive += 1;
                 for cluster in clusters {
                     report(&context, &shard, &cluster).await;
                 }
             }
-            versions.insert(shard, version);
+            versions.insert(shard, (version, since.unwrap_or_else(Instant::now)));
         }
         previous = versions;
         context.metrics.inactive_shards.set(inactive);
