@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use api::{MySQLCluster, MySQLClusterStatus};
+use api::MySQLCluster;
 use kube::{Api, Client, ResourceExt};
 
 use super::error::PassError;
-use super::status::patch_status;
 use crate::context::{Context, SharedClusterState};
 use crate::k8s::cache::ClusterKey;
 use crate::metrics::ClusterLabels;
@@ -75,18 +74,6 @@ impl ManagedCluster {
 
     pub(super) fn record_write(&mut self, written: Arc<MySQLCluster>) {
         self.last_written = Some(written);
-    }
-
-    /// Patches the status if it differs from `base`. Returns the result if it was written.
-    pub(super) async fn write_status(
-        &mut self,
-        base: &MySQLCluster,
-        desired: &MySQLClusterStatus,
-    ) -> Result<Option<Arc<MySQLCluster>>, PassError> {
-        let written = patch_status(&self.client, base, desired)
-            .await?
-            .map(Arc::new);
-        Ok(written.inspect(|it| self.record_write(it.clone())))
     }
 }
 

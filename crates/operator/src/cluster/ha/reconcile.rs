@@ -10,13 +10,14 @@ use std::sync::Arc;
 use api::MySQLCluster;
 use katazuke_core::record::Ordinal;
 use katazuke_core::replication::disruption::advise_budget;
-use katazuke_core::{Classified, Plan, Situation, judge_classified, plan_classified};
+use katazuke_core::{Action, Classified, Plan, Situation, judge_classified, plan_classified};
 use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::act::delays::ActionDelays;
+use super::act::executor::ActionExecutor;
+use super::act::expedite_replicas;
 use super::act::results::ActionResults;
-use super::act::{ActionContext, execute_actions, expedite_replicas};
 use super::cleanup::{LastKnownGtids, PostDeletionCleanup};
 use super::decision::{DecisionLog, PassDecision};
 use super::error::PassError;
@@ -76,6 +77,7 @@ struct HaReconciler {
     observer: Observer,
     decisions: DecisionLog,
     delays: ActionDelays,
+    executor: ActionExecutor,
     events: EventReporter,
     status: StatusWriter,
     metrics: ClusterMetrics,
@@ -95,6 +97,7 @@ impl HaReconciler {
             observer: Observer::new(),
             decisions: DecisionLog::new(),
             delays: ActionDelays::default(),
+            executor: ActionExecutor::default(),
             events: EventReporter::default(),
             status: StatusWriter::default(),
             metrics: ClusterMetrics::new(context.metrics.clone(), cluster.metric_labels()),
@@ -104,6 +107,9 @@ impl HaReconciler {
     }
 
     async fn reconcile(&mut self) -> Result<Requeue, PassError> {
+        if let Err(error) = self.status.finish_slow_write(&mut self.cluster).await {
+            self.log_error(&error);
+        }
         let Some(cached) = self.cluster.latest() else {
             return Ok(Requeue::Never);
         };
@@ -133,6 +139,7 @@ impl HaReconciler {
         }
         self.record_decision(&decision, &resources);
 
+        let decision = Arc::new(decision);
         let results = self.act(&decision, &resources).await;
         let next = next_requeue(&decision, &results, &self.timers());
         self.report(&decision, &resources, results).await?;
@@ -193,12 +200,13 @@ impl HaReconciler {
             &mut judgement,
             &mut plan,
         );
+        let due = self
+            .delays
+            .due_actions(&observed, judgement.situation, &plan, resources);
         Ok(PassDecision {
             budget: advise_budget(&classified),
             comparison: PrimaryReport::new(&observed, agents),
-            due: self
-                .delays
-                .due_actions(&observed, judgement.situation, &plan, resources),
+            due: self.executor.hold_back(&plan, due),
             base,
             observed,
             judgement,
@@ -243,36 +251,41 @@ impl HaReconciler {
         }
     }
 
-    async fn act(&mut self, decision: &PassDecision, resources: &ResourceReport) -> ActionResults {
-        let action_context = ActionContext {
-            context: &self.cluster.context,
-            client: &self.cluster.client,
-            cluster: &decision.base,
-            observed: &decision.observed,
-            judgement: &decision.judgement,
-            agents: &self.agents,
-            valid_spec: resources.valid_spec.as_deref(),
-        };
+    async fn act(
+        &mut self,
+        decision: &Arc<PassDecision>,
+        resources: &ResourceReport,
+    ) -> ActionResults {
+        let is_record_write = |action: &Action| matches!(action, Action::WriteRecord(_));
+        if decision.due.actions.iter().any(is_record_write) {
+            // Both writes expect the same resource version, and the earlier one would win.
+            self.status.cancel_slow_write();
+        }
         let mut results = ActionResults::new(decision.base.clone());
         let awaited_commits = self.metrics.write_gap().awaits_commits();
-        for executed in &execute_actions(&action_context, &decision.due.actions).await {
-            results.add(decision, executed, &mut self.delays, &mut self.metrics);
-            self.metrics
-                .record_freeze(&decision.observed, executed, &self.agents);
-            self.observer.record_result(&decision.observed, executed);
+        let finished = self
+            .executor
+            .execute(&self.cluster, &self.agents, decision, resources)
+            .await;
+        for action in finished {
+            action.report(|decision, executed| {
+                results.add(decision, executed, &mut self.delays, &mut self.metrics);
+                self.metrics
+                    .record_freeze(&decision.observed, executed, &self.agents);
+                self.observer.record_result(&decision.observed, executed);
+                self.executor.record_result(decision, executed);
+            });
         }
         if !awaited_commits && self.metrics.write_gap().awaits_commits() {
             // The replicas' next reports mark the end of the write gap.
-            expedite_replicas(&action_context);
+            expedite_replicas(&decision.observed, &self.agents);
         }
         if results.record_written {
             self.cluster.record_write(results.base.clone());
         }
         if results.pending.failure_message.is_none() {
-            results
-                .pending
-                .failure_message
-                .clone_from(&decision.due.delay_message);
+            let delay_message = decision.due.delay_message.clone();
+            results.pending.failure_message = self.executor.retry_message().or(delay_message);
         }
         results
     }
@@ -280,7 +293,7 @@ impl HaReconciler {
     /// Publishes the metrics, the Events and the status.
     async fn report(
         &mut self,
-        decision: &PassDecision,
+        decision: &Arc<PassDecision>,
         resources: &ResourceReport,
         results: ActionResults,
     ) -> Result<(), PassError> {
@@ -323,6 +336,7 @@ impl HaReconciler {
             decision_unchanged_for: self.decisions.unchanged_for(),
             status_due: self.status.next_flush(now),
             action_due: self.delays.next_expiry(now),
+            cancellation_due: self.executor.next_cancellation(now),
             has_reported: self.events.has_reported(),
         }
     }
@@ -341,20 +355,23 @@ impl HaReconciler {
             Ok(next) => return next,
             Err(error) => error,
         };
-        metrics.count_error(ErrorStep::HaPass, error.reason());
-        span.in_scope(|| {
-            if error.needs_intervention() {
-                tracing::error!(%error, "HA reconciliation failed");
-            } else {
-                tracing::warn!(%error, "HA reconciliation failed");
-            }
-        });
+        span.in_scope(|| self.log_error(&error));
         if let PassError::ReadRecord(parse_error) = &error {
             report_invalid_record(&mut self.cluster, &self.metrics, parse_error)
                 .instrument(span)
                 .await;
         }
         error.requeue()
+    }
+
+    fn log_error(&self, error: &PassError) {
+        let metrics = &self.cluster.context.metrics;
+        metrics.count_error(ErrorStep::HaPass, error.reason());
+        if error.needs_intervention() {
+            tracing::error!(%error, "HA reconciliation failed");
+        } else {
+            tracing::warn!(%error, "HA reconciliation failed");
+        }
     }
 
     /// Hands the agent connections and known GTID sets over to the cleanup.

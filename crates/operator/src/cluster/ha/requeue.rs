@@ -54,6 +54,8 @@ pub(super) struct Timers {
     pub status_due: Option<Duration>,
     /// The time until the backoff of an action ends.
     pub action_due: Option<Duration>,
+    /// The time until a slow action that has left the plan is cancelled.
+    pub cancellation_due: Option<Duration>,
     pub has_reported: bool,
 }
 
@@ -92,6 +94,7 @@ pub(super) fn next_requeue(
         timeout,
         timers.status_due,
         timers.action_due,
+        timers.cancellation_due,
         (!timers.has_reported).then_some(ACTIVE_REQUEUE_INTERVAL),
         has_job(observed).then_some(JOB_REQUEUE_INTERVAL),
         (is_held || keeps_serving).then_some(DEADLINE_REQUEUE_INTERVAL),

@@ -5,6 +5,7 @@
 mod backoff;
 mod commands;
 pub(super) mod delays;
+pub(super) mod executor;
 mod outcome;
 mod pin;
 pub(crate) mod pvcs;
@@ -14,7 +15,6 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use api::MySQLCluster;
-use futures::future::join_all;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use katazuke_core::observed::Role;
 use katazuke_core::record::{Ordinal, Record};
@@ -58,7 +58,8 @@ pub(super) struct ActionContext<'a> {
     pub cluster: &'a MySQLCluster,
     pub observed: &'a Observed,
     pub judgement: &'a Judgement,
-    pub agents: &'a AgentPool,
+    /// `None` for an action that may outlast its pass.
+    pub agents: Option<&'a AgentPool>,
     pub valid_spec: Option<&'a ValidatedSpec>,
 }
 
@@ -67,25 +68,6 @@ pub(super) struct ExecutedAction<'a> {
     pub result: Result<ActionOutcome, ActionError>,
     pub started_at: Instant,
     pub finished_at: Instant,
-}
-
-/// Executes the actions concurrently. The actions of a plan are independent.
-pub(super) async fn execute_actions<'a>(
-    ctx: &ActionContext<'_>,
-    actions: &'a [Action],
-) -> Vec<ExecutedAction<'a>> {
-    let first_pvcs = &OnceCell::new();
-    join_all(actions.iter().map(|action| async move {
-        let started_at = Instant::now();
-        let result = execute_action(ctx, action, first_pvcs).await;
-        ExecutedAction {
-            action,
-            result,
-            started_at,
-            finished_at: Instant::now(),
-        }
-    }))
-    .await
 }
 
 async fn execute_action(
@@ -204,7 +186,7 @@ async fn send_command(
     let request = commands::build_request(&cluster, ctx.observed, to, uuid, agent_command);
     let client = ctx
         .agents
-        .client(to)
+        .and_then(|agents| agents.client(to))
         .ok_or(AgentRequestError::NotConnected(to))?;
     let sent_at = Instant::now();
     let timeout = commands::command_timeout(agent_command);
@@ -249,8 +231,9 @@ async fn wait_for_stuck_freeze(ctx: &ActionContext<'_>, primary: Ordinal, timeou
     let for_proxies = Duration::from_millis(commands::PROXY_PREPARATION_MILLISECONDS);
     tokio::time::sleep(timeout.saturating_sub(for_proxies)).await;
     let answers = || {
+        let snapshots = ctx.agents.map(|agents| agents.snapshot(Instant::now()));
         matches!(
-            ctx.agents.snapshot(Instant::now()).get(&primary),
+            snapshots.unwrap_or_default().get(&primary),
             Some(AgentSnapshot::Reachable(agent))
                 if agent.unanswered_milliseconds < UNANSWERED_MILLISECONDS_MAX
         )
@@ -261,9 +244,9 @@ async fn wait_for_stuck_freeze(ctx: &ActionContext<'_>, primary: Ordinal, timeou
 }
 
 /// Asks the semi-sync replicas for faster progress reports, for one second.
-pub(super) fn expedite_replicas(ctx: &ActionContext<'_>) {
-    let ackers = ctx.observed.record.ackers.iter();
-    let clients = ackers.filter_map(|member| ctx.agents.client(member.ordinal));
+pub(super) fn expedite_replicas(observed: &Observed, agents: &AgentPool) {
+    let ackers = observed.record.ackers.iter();
+    let clients = ackers.filter_map(|member| agents.client(member.ordinal));
     clients.for_each(AgentClient::expedite);
 }
 
@@ -271,7 +254,9 @@ pub(super) fn expedite_replicas(ctx: &ActionContext<'_>) {
 async fn keep_expediting(ctx: &ActionContext<'_>) -> Infallible {
     const INTERVAL_MILLISECONDS: u64 = 500;
     for _ in 0..=commands::FREEZE_PREPARATION_MILLISECONDS / INTERVAL_MILLISECONDS {
-        expedite_replicas(ctx);
+        if let Some(agents) = ctx.agents {
+            expedite_replicas(ctx.observed, agents);
+        }
         tokio::time::sleep(Duration::from_millis(INTERVAL_MILLISECONDS)).await;
     }
     std::future::pending().await

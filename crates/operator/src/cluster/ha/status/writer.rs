@@ -1,14 +1,17 @@
 //! Writes the status of a pass, and limits the rate of status writes.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use api::{MySQLClusterStatus, PrimaryChangeStatus};
+use api::{MySQLCluster, MySQLClusterStatus, PrimaryChangeStatus};
 use katazuke_core::Plan;
 use tokio::time::Instant;
 
 use super::disruption::{DisruptionTracker, expiry_event};
 use super::progress::ProgressTracker;
-use super::{StatusInputs, build_status, invalid_record_status, now, only_messages_differ};
+use super::{
+    StatusInputs, build_status, invalid_record_status, now, only_messages_differ, patch_status,
+};
 use crate::agents::saturating_millis;
 use crate::cluster::ha::act::results::{ActionResults, PendingReport};
 use crate::cluster::ha::decision::PassDecision;
@@ -16,6 +19,7 @@ use crate::cluster::ha::error::PassError;
 use crate::cluster::ha::managed_cluster::ManagedCluster;
 use crate::cluster::ha::metrics::{ClusterMetrics, is_changing_primary};
 use crate::cluster::ha::notices::PublishedNotices;
+use crate::cluster::ha::slow_request::{self, RequestState, SlowRequest};
 use crate::context::ResourceReport;
 use crate::events::{ClusterEvent, EventReason};
 use crate::model::disruption::stored_disruption;
@@ -36,6 +40,15 @@ pub(in crate::cluster::ha) struct StatusWriter {
     /// The latest change of primary. Its write gap can end after its transition.
     switchover: Option<PrimaryChangeStatus>,
     failover: Option<PrimaryChangeStatus>,
+    /// The write of an earlier pass that is still in flight.
+    slow_write: Option<SlowRequest<StatusWrite>>,
+}
+
+struct StatusWrite {
+    decision: Arc<PassDecision>,
+    has_disruption: bool,
+    /// The MySQLCluster, if the status was written.
+    result: Result<Option<MySQLCluster>, PassError>,
 }
 
 impl StatusWriter {
@@ -43,7 +56,7 @@ impl StatusWriter {
         &mut self,
         cluster: &mut ManagedCluster,
         metrics: &ClusterMetrics,
-        decision: &PassDecision,
+        decision: &Arc<PassDecision>,
         resources: &ResourceReport,
         notices: &PublishedNotices,
         results: ActionResults,
@@ -90,13 +103,55 @@ impl StatusWriter {
         {
             return Ok(());
         }
-        if let Some(written) = cluster.write_status(&base, &desired).await? {
+        if self.slow_write.is_some() {
+            // Its end triggers another pass.
+            return Ok(());
+        }
+        let client = cluster.client.clone();
+        let decision = decision.clone();
+        let writing = async move {
+            StatusWrite {
+                decision,
+                has_disruption: desired.disruption.is_some(),
+                result: patch_status(&client, &base, &desired).await,
+            }
+        };
+        match slow_request::start(&cluster.shared.wake, writing).await {
+            RequestState::Finished(write) => self.finish(cluster, write)?,
+            RequestState::Slow(request) => self.slow_write = Some(request),
+        }
+        Ok(())
+    }
+
+    /// Handles the result of a slow write, if it has ended.
+    pub(crate) async fn finish_slow_write(
+        &mut self,
+        cluster: &mut ManagedCluster,
+    ) -> Result<(), PassError> {
+        let Some(request) = self.slow_write.take_if(|it| it.is_finished()) else {
+            return Ok(());
+        };
+        let write = request.result().await;
+        self.finish(cluster, write)
+    }
+
+    pub(crate) fn cancel_slow_write(&mut self) {
+        self.slow_write = None;
+    }
+
+    fn finish(
+        &mut self,
+        cluster: &mut ManagedCluster,
+        write: StatusWrite,
+    ) -> Result<(), PassError> {
+        if let Some(written) = write.result? {
             self.written_at = Some(Instant::now());
             self.is_disruption_pruned =
-                desired.disruption.is_some() && stored_disruption(&written).is_none();
-            if let Some(event) = expiry_event(decision, &written) {
-                cluster.context.publish(&*written, event);
+                write.has_disruption && stored_disruption(&written).is_none();
+            if let Some(event) = expiry_event(&write.decision, &written) {
+                cluster.context.publish(&written, event);
             }
+            cluster.record_write(Arc::new(written));
         }
         Ok(())
     }
@@ -168,7 +223,9 @@ pub(in crate::cluster::ha) async fn report_invalid_record(
         let event = ClusterEvent::new(EventReason::RecordUnreadable, message);
         cluster.context.publish(&*base, event);
     }
-    if let Err(error) = cluster.write_status(&base, &desired).await {
-        tracing::warn!(%error, "failed to report the invalid HA record");
+    match patch_status(&cluster.client, &base, &desired).await {
+        Ok(Some(written)) => cluster.record_write(Arc::new(written)),
+        Ok(None) => {}
+        Err(error) => tracing::warn!(%error, "failed to report the invalid HA record"),
     }
 }
