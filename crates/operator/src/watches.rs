@@ -37,6 +37,7 @@ pub(crate) fn start_watches(
             clusters: caches.clusters.clone(),
             shard: context.shard.clone(),
             passes: Arc::default(),
+            are_reads_slow: Arc::default(),
         },
         trigger,
         tasks,

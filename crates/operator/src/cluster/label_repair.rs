@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::MySQLCluster;
@@ -18,7 +19,7 @@ use manifests::field_manager::{IDENTITY_LABELS, main_manager};
 use manifests::labels;
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tracing::Instrument;
 
 use crate::context::shard::Shard;
@@ -29,7 +30,7 @@ use crate::k8s::conflict::{last_external_manager, last_manager_sentence};
 use crate::k8s::write_limits::{ObjectPath, WriteRateLimiter};
 use crate::pass::{self, PassCounter};
 
-/// The longest that one lookup may block a watch. Lookups run concurrently.
+/// The longest that one request may block a watch, unless reads are slow. Lookups run concurrently.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 
 type Labels = BTreeMap<String, String>;
@@ -47,6 +48,8 @@ pub struct LabelRepairer {
     pub shard: Shard,
     /// Assigns pass ids to lookups, which run outside any other pass.
     pub passes: Arc<PassCounter>,
+    /// Whether the last read took [`LOOKUP_TIMEOUT`] or more.
+    pub are_reads_slow: Arc<AtomicBool>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,21 +79,33 @@ impl LabelRepairer {
             None if !self.shard.is_default() => MayWrite::No,
             Some(_) | None => MayWrite::Yes,
         };
-        let lookup = tokio::time::timeout(
-            LOOKUP_TIMEOUT,
-            self.fetch_and_repair(before.as_ref(), may_write),
-        );
-        lookup.instrument(span).await.unwrap_or(LiveLookup::Unknown)
+        let lookup = self.fetch_and_repair(before.as_ref(), may_write);
+        lookup.instrument(span).await
+    }
+
+    /// Returns `None` after a timeout. After a slow read, only the client's timeout applies.
+    /// Otherwise no deletion would be confirmed, and no Pod recreated, while reads are slow.
+    async fn limit_read<T>(&self, read: impl Future<Output = T>) -> Option<T> {
+        let started_at = Instant::now();
+        let result = if self.are_reads_slow.load(Ordering::Relaxed) {
+            Some(read.await)
+        } else {
+            timeout(LOOKUP_TIMEOUT, read).await.ok()
+        };
+        let is_slow = started_at.elapsed() >= LOOKUP_TIMEOUT;
+        self.are_reads_slow.store(is_slow, Ordering::Relaxed);
+        result
     }
 
     async fn fetch_and_repair<K: Namespaced>(&self, before: &K, may_write: MayWrite) -> LiveLookup {
         let name = before.name_any();
         let namespace = before.namespace().unwrap_or_default();
         let api: Api<K> = Api::namespaced(self.client.clone(), &namespace);
-        let live = match api.get_opt(&name).await {
-            Ok(Some(live)) => live,
-            Ok(None) => return LiveLookup::Deleted,
-            Err(error) => {
+        let live = match self.limit_read(api.get_opt(&name)).await {
+            Some(Ok(Some(live))) => live,
+            Some(Ok(None)) => return LiveLookup::Deleted,
+            None => return LiveLookup::Unknown,
+            Some(Err(error)) => {
                 tracing::warn!(name, %error, "failed to check whether the object was deleted");
                 return LiveLookup::Unknown;
             }
@@ -107,7 +122,11 @@ impl LabelRepairer {
         if may_write == MayWrite::No || self.term.check().is_err() || throttle.is_some() {
             return LiveLookup::Unknown;
         }
-        match restore_labels(&api, &live, before.labels()).await {
+        let restoring = restore_labels(&api, &live, before.labels());
+        let Ok(restored) = timeout(LOOKUP_TIMEOUT, restoring).await else {
+            return LiveLookup::Unknown;
+        };
+        match restored {
             Ok(event) => {
                 let cluster = cluster_reference(before, namespace);
                 if let Some(event) = event {
