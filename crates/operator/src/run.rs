@@ -24,6 +24,7 @@ use wire::operator_fault;
 use crate::agents::ConnectionPacer;
 use crate::context::crd_check::CrdSchemaCheck;
 use crate::context::explanations::PassExplanations;
+use crate::context::keyed_semaphore::KeyedSemaphore;
 use crate::context::service_name_locks::ServiceNameLocks;
 use crate::context::shard::Shard;
 use crate::context::{Caches, Context, GameDayMode, crd_check};
@@ -199,6 +200,7 @@ pub async fn run_with(
         crd_check: CrdSchemaCheck::default(),
         is_watched_namespace_terminating: watch::Sender::new(false),
         reconcile_permits: Semaphore::new(MAX_CONCURRENT_RECONCILES),
+        namespace_permits: KeyedSemaphore::default(),
         service_name_locks: ServiceNameLocks::default(),
         client: budgeted,
         budget,

@@ -9,6 +9,7 @@ pub(crate) mod config_validation;
 pub(crate) mod crd_check;
 pub(crate) mod disk_usages;
 pub mod explanations;
+pub(crate) mod keyed_semaphore;
 pub(crate) mod mysqld_states;
 pub(crate) mod service_name_locks;
 pub mod shard;
@@ -30,6 +31,7 @@ use crate::metrics::Metrics;
 use crate::model::disruption;
 use crd_check::CrdSchemaCheck;
 use explanations::PassExplanations;
+use keyed_semaphore::KeyedSemaphore;
 use service_name_locks::ServiceNameLocks;
 use shard::Shard;
 
@@ -70,6 +72,8 @@ pub struct Context {
     pub is_watched_namespace_terminating: watch::Sender<bool>,
     /// Limits concurrent reconciliations of owned objects.
     pub reconcile_permits: Semaphore,
+    /// Taken first, so that a namespace whose requests hang holds at most half of those permits.
+    pub namespace_permits: KeyedSemaphore<8>,
     /// Held while checking and creating Services, because two clusters may need the same name.
     pub service_name_locks: ServiceNameLocks,
     /// The operator's own image, from which the agent is copied.

@@ -1,25 +1,21 @@
 //! Serializes the creation of Services by clusters that could need the same Service name, such as
 //! `shop` and `shop-primary`.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
+use tokio::sync::OwnedSemaphorePermit;
 
-use tokio::sync::{Mutex, MutexGuard};
-
+use super::keyed_semaphore::KeyedSemaphore;
 use crate::k8s::cache::ClusterKey;
 
-const LOCK_COUNT: u8 = 32;
-
-/// A fixed number of locks, shared by hash.
 #[derive(Default)]
-pub struct ServiceNameLocks([Mutex<()>; LOCK_COUNT as usize]);
+pub struct ServiceNameLocks(KeyedSemaphore<1>);
 
 impl ServiceNameLocks {
-    pub async fn lock(&self, cluster: &ClusterKey) -> MutexGuard<'_, ()> {
-        self.0[lock_index(cluster)].lock().await
+    pub async fn lock(&self, cluster: &ClusterKey) -> Option<OwnedSemaphorePermit> {
+        self.0.acquire(&lock_name(cluster)).await
     }
 }
 
-fn lock_index(cluster: &ClusterKey) -> usize {
+fn lock_name(cluster: &ClusterKey) -> String {
     let mut name = cluster.name.as_str();
     while let Some(base) = name
         .strip_suffix("-primary")
@@ -27,9 +23,7 @@ fn lock_index(cluster: &ClusterKey) -> usize {
     {
         name = base;
     }
-    let mut hasher = DefaultHasher::new();
-    (&cluster.namespace, name).hash(&mut hasher);
-    usize::from(hasher.finish().to_le_bytes()[0] % LOCK_COUNT)
+    format!("{}/{name}", cluster.namespace)
 }
 
 #[cfg(test)]
@@ -38,15 +32,15 @@ mod tests {
 
     #[test]
     fn clusters_with_conflicting_names_share_a_lock() {
-        let index = |name: &str| {
-            lock_index(&ClusterKey {
+        let lock = |name: &str| {
+            lock_name(&ClusterKey {
                 namespace: "db".to_owned(),
                 name: name.to_owned(),
             })
         };
         for name in ["shop", "shop-primary", "a-replica-primary"] {
             for (other, _) in manifests::names::conflicting_clusters(name) {
-                assert_eq!(index(name), index(&other), "{name} and {other}");
+                assert_eq!(lock(name), lock(&other), "{name} and {other}");
             }
         }
     }

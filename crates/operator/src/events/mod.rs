@@ -9,8 +9,11 @@
 mod note;
 mod reason;
 
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::Client;
 use kube::runtime::events::Reporter;
@@ -36,6 +39,8 @@ const POLICY: Policy = Policy {
 /// Holds the events of several hundred simultaneous failovers, which are published afterwards. When
 /// the queue is full, new events are dropped with a warning.
 const QUEUE_CAPACITY: usize = 16_384;
+/// The number of namespaces whose events are published at a time.
+const CONCURRENT_NAMESPACES: usize = 4;
 /// The API server's limit on `action`, less room for the suffix that identifies a series.
 const REASON_BYTES_MAX: usize = 100;
 
@@ -107,14 +112,39 @@ impl EventPublisher {
     }
 }
 
+/// Publishes each namespace's events in order. A namespace whose requests hang delays only its own.
 async fn run_publisher(publisher: Publisher, mut queue: mpsc::Receiver<QueuedEvent>) {
-    while let Some(QueuedEvent {
-        regarding,
-        event,
-        span,
-    }) = queue.recv().await
-    {
-        publisher.publish(&regarding, event).instrument(span).await;
+    let publisher = &publisher;
+    let publish = move |queued: QueuedEvent| async move {
+        let publishing = publisher.publish(&queued.regarding, queued.event);
+        publishing.instrument(queued.span).await;
+        queued.regarding.namespace
+    };
+    let mut in_flight = FuturesUnordered::new();
+    // Has an entry for each namespace with an event in flight.
+    let mut backlogs: BTreeMap<Option<String>, VecDeque<QueuedEvent>> = BTreeMap::new();
+    loop {
+        tokio::select! {
+            biased;
+            Some(namespace) = in_flight.next() => {
+                if let Some(queued) = backlogs.get_mut(&namespace).and_then(VecDeque::pop_front) {
+                    in_flight.push(publish(queued));
+                } else {
+                    backlogs.remove(&namespace);
+                }
+            }
+            Some(queued) = queue.recv(), if backlogs.len() < CONCURRENT_NAMESPACES => {
+                match backlogs.get_mut(&queued.regarding.namespace) {
+                    Some(backlog) if backlog.len() < QUEUE_CAPACITY => backlog.push_back(queued),
+                    Some(_) => tracing::warn!("failed to queue event; dropping it"),
+                    None => {
+                        backlogs.insert(queued.regarding.namespace.clone(), VecDeque::new());
+                        in_flight.push(publish(queued));
+                    }
+                }
+            }
+            else => return,
+        }
     }
 }
 

@@ -3,14 +3,18 @@
 //! The budget limits concurrency instead of the request rate, so it adapts to the speed of the API
 //! server. Lease renewals and watches do not count and never wait. Timeouts and the leadership
 //! check apply after the wait.
+//!
+//! A slow request gives up its slot, and counts only against its own class: the same verb, resource
+//! and namespace. An admission webhook that hangs therefore delays only the requests it matches.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use http::Request;
 use kube::Client;
 use kube::client::Body;
+use leader::RequestClass;
 use prometheus_client::metrics::gauge::Gauge;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
@@ -20,6 +24,8 @@ use crate::k8s::lock;
 /// How long after a failover's request other work is limited to one request at a time. This spans
 /// the agent commands between two of its requests.
 const YIELD_DURATION: Duration = Duration::from_millis(500);
+/// A request is slow once it has been in flight for this long.
+const SLOW_AFTER: Duration = Duration::from_secs(1);
 
 /// The order in which waiting requests start. Equal priorities start in order of arrival.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -89,8 +95,14 @@ impl ApiBudget {
             let budget = budget.clone();
             let priority = priority.clone();
             async move {
-                let _permit = budget.queue.acquire(&priority).await;
-                budget.client.send(request).await
+                let class = RequestClass::of(&request);
+                let permit = budget.queue.acquire(&priority, &class).await;
+                let mut response = std::pin::pin!(budget.client.send(request));
+                if let Ok(response) = tokio::time::timeout(SLOW_AFTER, &mut response).await {
+                    return response;
+                }
+                permit.mark_slow();
+                response.await
             }
         });
         Client::new(service, self.client.default_namespace())
@@ -102,19 +114,29 @@ type Ticket = (Priority, u64);
 
 #[derive(Default)]
 struct Queue {
-    in_flight: usize,
-    waiting: BTreeMap<Ticket, oneshot::Sender<()>>,
+    /// The requests in flight that hold one of the shared slots.
+    in_flight: BTreeSet<Ticket>,
+    /// The other requests in flight. No set is empty.
+    slow: BTreeMap<RequestClass, BTreeSet<Ticket>>,
+    waiting: BTreeMap<Ticket, (RequestClass, oneshot::Sender<()>)>,
     arrivals: u64,
     yield_until: Option<Instant>,
     gauge: Gauge,
 }
 
 impl Queue {
+    /// The first waiting request whose class has room.
+    fn next_ticket(&self) -> Option<Ticket> {
+        let (ticket, _) = self.waiting.iter().find(|((priority, _), (class, _))| {
+            self.slow.get(class).map_or(0, BTreeSet::len) < priority.concurrency_limit()
+        })?;
+        Some(*ticket)
+    }
+
     /// Starts as many waiting requests as the limits allow.
     fn dispatch(&mut self) {
         let now = Instant::now();
-        while let Some(first) = self.waiting.first_entry() {
-            let (priority, _) = *first.key();
+        while let Some(ticket @ (priority, _)) = self.next_ticket() {
             let is_failover = matches!(priority, Priority::Failover(_));
             let yields = !is_failover && self.yield_until.is_some_and(|until| now < until);
             let limit = if yields {
@@ -122,15 +144,19 @@ impl Queue {
             } else {
                 priority.concurrency_limit()
             };
-            if self.in_flight >= limit {
+            if self.in_flight.len() >= limit {
                 break;
             }
             if is_failover {
                 self.yield_until = Some(now + YIELD_DURATION);
             }
-            self.in_flight += 1;
-            // If the caller is gone, dropping its permit frees the slot.
-            let _ = first.remove().send(());
+            if let Some((class, start)) = self.waiting.remove(&ticket) {
+                // While one request of a class is slow, the next is expected to be slow too.
+                let running = self.slow.get_mut(&class).unwrap_or(&mut self.in_flight);
+                running.insert(ticket);
+                // If the caller is gone, dropping its permit frees the slot.
+                let _ = start.send(());
+            }
         }
         let waiting = i64::try_from(self.waiting.len()).unwrap_or(i64::MAX);
         self.gauge.set(waiting);
@@ -152,10 +178,10 @@ impl SharedQueue {
         lock(&self.0)
     }
 
-    async fn acquire(&self, priority: &PriorityHandle) -> Permit {
+    async fn acquire(&self, priority: &PriorityHandle, class: &RequestClass) -> Permit {
         let mut priority = priority.0.subscribe();
         loop {
-            let (permit, started) = self.enqueue(*priority.borrow_and_update());
+            let (permit, started) = self.enqueue(*priority.borrow_and_update(), class.clone());
             tokio::select! {
                 biased;
                 _ = started => return permit,
@@ -164,15 +190,20 @@ impl SharedQueue {
         }
     }
 
-    fn enqueue(&self, priority: Priority) -> (Permit, oneshot::Receiver<()>) {
+    fn enqueue(&self, priority: Priority, class: RequestClass) -> (Permit, oneshot::Receiver<()>) {
         let (start, started) = oneshot::channel();
         let mut locked = self.lock();
         locked.arrivals += 1;
         let ticket = (priority, locked.arrivals);
-        locked.waiting.insert(ticket, start);
+        locked.waiting.insert(ticket, (class.clone(), start));
         locked.dispatch();
         let queue = self.clone();
-        (Permit { queue, ticket }, started)
+        let permit = Permit {
+            queue,
+            ticket,
+            class,
+        };
+        (permit, started)
     }
 }
 
@@ -180,13 +211,29 @@ impl SharedQueue {
 struct Permit {
     queue: SharedQueue,
     ticket: Ticket,
+    class: RequestClass,
+}
+
+impl Permit {
+    fn mark_slow(&self) {
+        let mut queue = self.queue.lock();
+        queue.in_flight.remove(&self.ticket);
+        let slow = queue.slow.entry(self.class.clone()).or_default();
+        slow.insert(self.ticket);
+        queue.dispatch();
+    }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
         let mut queue = self.queue.lock();
-        if queue.waiting.remove(&self.ticket).is_none() {
-            queue.in_flight -= 1;
+        queue.waiting.remove(&self.ticket);
+        queue.in_flight.remove(&self.ticket);
+        if let Some(slow) = queue.slow.get_mut(&self.class) {
+            slow.remove(&self.ticket);
+            if slow.is_empty() {
+                queue.slow.remove(&self.class);
+            }
         }
         queue.dispatch();
     }
@@ -198,10 +245,16 @@ mod tests {
 
     use super::*;
 
+    fn class() -> RequestClass {
+        RequestClass::of(&Request::new(()))
+    }
+
     /// Occupies every slot that `priority` may use.
     fn fill(queue: &SharedQueue, priority: Priority) -> Vec<Permit> {
-        let free = priority.concurrency_limit() - queue.lock().in_flight;
-        (0..free).map(|_| queue.enqueue(priority).0).collect()
+        let free = priority.concurrency_limit() - queue.lock().in_flight.len();
+        (0..free)
+            .map(|_| queue.enqueue(priority, class()).0)
+            .collect()
     }
 
     #[tokio::test(start_paused = true)]
@@ -209,11 +262,11 @@ mod tests {
         let gauge = Gauge::default();
         let queue = SharedQueue::new(gauge.clone());
         let _background = fill(&queue, Priority::Background);
-        let (_blocked, mut background) = queue.enqueue(Priority::Background);
+        let (_blocked, mut background) = queue.enqueue(Priority::Background, class());
         let _repair = fill(&queue, Priority::Repair);
         let _failover = fill(&queue, Priority::Failover(Instant::now()));
         assert!(background.try_recv().is_err());
-        assert_eq!((queue.lock().in_flight, gauge.get()), (16, 1));
+        assert_eq!((queue.lock().in_flight.len(), gauge.get()), (16, 1));
     }
 
     #[tokio::test(start_paused = true)]
@@ -222,8 +275,8 @@ mod tests {
         let earlier = Priority::Failover(Instant::now());
         let later = Priority::Failover(Instant::now() + Duration::from_secs(1));
         let mut running = fill(&queue, later);
-        let (_second, mut second) = queue.enqueue(later);
-        let (_first, mut first) = queue.enqueue(earlier);
+        let (_second, mut second) = queue.enqueue(later, class());
+        let (_first, mut first) = queue.enqueue(earlier, class());
         running.pop();
         assert!(first.try_recv().is_ok());
         assert!(second.try_recv().is_err());
@@ -232,12 +285,12 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn other_work_is_serialized_during_a_failover() {
         let queue = SharedQueue::new(Gauge::default());
-        drop(queue.enqueue(Priority::Failover(Instant::now())));
+        drop(queue.enqueue(Priority::Failover(Instant::now()), class()));
         let mut background = fill(&queue, Priority::Background);
-        assert_eq!(queue.lock().in_flight, 1);
+        assert_eq!(queue.lock().in_flight.len(), 1);
         tokio::time::advance(YIELD_DURATION).await;
         background.remove(0);
-        assert_eq!(queue.lock().in_flight, 3);
+        assert_eq!(queue.lock().in_flight.len(), 3);
     }
 
     #[tokio::test(start_paused = true)]
@@ -245,12 +298,13 @@ mod tests {
         let queue = SharedQueue::new(Gauge::default());
         let running = fill(&queue, Priority::Background);
         let priority = PriorityHandle::default();
-        let mut acquiring = Box::pin(queue.acquire(&priority));
+        let class = class();
+        let mut acquiring = Box::pin(queue.acquire(&priority, &class));
         assert!(poll!(&mut acquiring).is_pending());
         priority.set(Priority::Failover(Instant::now()));
         assert!(poll!(&mut acquiring).is_ready());
         drop((acquiring, running));
         let queue = queue.lock();
-        assert_eq!((queue.in_flight, queue.waiting.len()), (0, 0));
+        assert_eq!((queue.in_flight.len(), queue.waiting.len()), (0, 0));
     }
 }

@@ -139,6 +139,10 @@ impl ResourceReconciler {
             return Some(backoff);
         }
         crate::pass::record_span_fields_from_status(resource);
+        let _share = context
+            .namespace_permits
+            .acquire(&pass.key.namespace)
+            .await?;
         let _permit = context.reconcile_permits.acquire().await.ok()?;
         let started_at = Instant::now();
 

@@ -32,7 +32,7 @@ pub(super) async fn reconcile_services(
     let _name_guard = if desired.iter().all(exists) {
         None
     } else {
-        Some(pass.context.service_name_locks.lock(pass.key).await)
+        pass.context.service_name_locks.lock(pass.key).await
     };
     if !is_bootstrapped(pass.resource) {
         check_service_name_conflicts(pass)?;
