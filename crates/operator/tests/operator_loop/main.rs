@@ -41,6 +41,7 @@ mod rollback_archives;
 mod secrets;
 mod settings;
 mod shards;
+mod slow_api;
 mod sql_objects;
 mod stale_cache;
 mod storms;
