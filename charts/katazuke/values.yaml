@@ -39,9 +39,10 @@ operator:
     requests: {cpu: 100m, memory: 64Mi}
     limits: {memory: 1Gi}
   nodeSelector: {}
+  # A Pod leaves a node that is not ready or unreachable after 30 s, unless these tolerate that taint.
   tolerations: []
   # The architecture requirement is added to nodeAffinity. podAntiAffinity replaces the default,
-  # which prefers separate nodes.
+  # which prefers separate nodes and zones.
   affinity: {}
   topologySpreadConstraints: []
   priorityClassName: ""

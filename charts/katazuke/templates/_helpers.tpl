@@ -38,9 +38,21 @@ Arguments: the root context, the name of the Deployment's template, its section 
 {{- $_ := merge $metadata.labels ($values.podLabels | default dict) }}
 {{- with $values.podAnnotations }}{{ $_ = set $metadata "annotations" . }}{{ end }}
 {{- with $root.Values.imagePullSecrets }}{{ $_ = set $pod "imagePullSecrets" . }}{{ end }}
-{{- range $key := list "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" }}
+{{- range $key := list "nodeSelector" "topologySpreadConstraints" "priorityClassName" }}
   {{- with get $values $key }}{{ $_ = set $pod $key . }}{{ end }}
 {{- end }}
+{{- /* A default toleration applies unless the values tolerate the same taint. */}}
+{{- $tolerations := $values.tolerations | default list }}
+{{- range $default := $pod.tolerations }}
+  {{- $isTolerated := false }}
+  {{- range $values.tolerations }}
+    {{- if and (has (.key | default "") (list "" $default.key)) (has (.effect | default "") (list "" $default.effect)) }}
+      {{- $isTolerated = true }}
+    {{- end }}
+  {{- end }}
+  {{- if not $isTolerated }}{{ $tolerations = append $tolerations $default }}{{ end }}
+{{- end }}
+{{- with $tolerations }}{{ $_ = set $pod "tolerations" . }}{{ end }}
 {{- if $root.Values.platformAssignedIds }}
   {{- $_ = set $pod "securityContext" (omit $pod.securityContext "runAsUser" "runAsGroup") }}
 {{- end }}

@@ -47,6 +47,13 @@ spec:
                   app.kubernetes.io/name: katazuke
               topologyKey: kubernetes.io/hostname
             weight: 100
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/component: operator
+                  app.kubernetes.io/name: katazuke
+              topologyKey: topology.kubernetes.io/zone
+            weight: 100
       containers:
       - args:
         - operator
@@ -104,6 +111,15 @@ spec:
           type: RuntimeDefault
       serviceAccountName: katazuke-operator
       terminationGracePeriodSeconds: 10
+      tolerations:
+      - effect: NoExecute
+        key: node.kubernetes.io/not-ready
+        operator: Exists
+        tolerationSeconds: 30
+      - effect: NoExecute
+        key: node.kubernetes.io/unreachable
+        operator: Exists
+        tolerationSeconds: 30
 {{- end }}
 ---
 {{ include "katazuke.deployment" (list . "katazuke-operator" .Values.operator) }}

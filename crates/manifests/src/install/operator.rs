@@ -2,6 +2,7 @@
 
 use super::{OPERATOR_SERVICE_ACCOUNT, PROTECT_CRD_VARIABLE, namespaced_metadata, operator_labels};
 use crate::labels::selector;
+use crate::pod::auxiliary::shorten_node_failure_tolerations;
 use crate::pod::{port, probe, quantities, restricted_security_context, to_strings};
 use crate::service::PORT_PROBES;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec};
@@ -55,7 +56,7 @@ pub(super) fn objects(image: &str, architectures: &[&str]) -> OperatorObjects {
 }
 
 fn pod(image: &str, architectures: &[&str]) -> PodSpec {
-    PodSpec {
+    let mut pod = PodSpec {
         service_account_name: Some(OPERATOR_SERVICE_ACCOUNT.to_owned()),
         // The leader releases its Lease immediately on SIGTERM.
         termination_grace_period_seconds: Some(10),
@@ -67,7 +68,9 @@ fn pod(image: &str, architectures: &[&str]) -> PodSpec {
         }),
         containers: vec![container(image, architectures)],
         ..PodSpec::default()
-    }
+    };
+    shorten_node_failure_tolerations(&mut pod);
+    pod
 }
 
 /// Meets the restricted Pod Security Standard.
@@ -174,17 +177,21 @@ fn architecture_term(architectures: &[&str]) -> NodeSelectorTerm {
     }
 }
 
-/// Prefers separate nodes.
+/// Prefers separate nodes and zones, so that a standby survives the loss of the leader's.
 fn anti_affinity() -> PodAntiAffinity {
+    let term = |topology_key: &str| WeightedPodAffinityTerm {
+        weight: 100,
+        pod_affinity_term: PodAffinityTerm {
+            label_selector: Some(selector(operator_labels())),
+            topology_key: topology_key.to_owned(),
+            ..PodAffinityTerm::default()
+        },
+    };
     PodAntiAffinity {
-        preferred_during_scheduling_ignored_during_execution: Some(vec![WeightedPodAffinityTerm {
-            weight: 100,
-            pod_affinity_term: PodAffinityTerm {
-                label_selector: Some(selector(operator_labels())),
-                topology_key: "kubernetes.io/hostname".to_owned(),
-                ..PodAffinityTerm::default()
-            },
-        }]),
+        preferred_during_scheduling_ignored_during_execution: Some(vec![
+            term("kubernetes.io/hostname"),
+            term("topology.kubernetes.io/zone"),
+        ]),
         required_during_scheduling_ignored_during_execution: None,
     }
 }

@@ -109,21 +109,7 @@ impl AuxiliaryPod {
     }
 
     pub(crate) fn shorten_node_failure_tolerations(&mut self) {
-        let tolerations = self.spec.tolerations.get_or_insert_default();
-        for taint in NODE_FAILURE_TAINTS {
-            if tolerations
-                .iter()
-                .all(|it| it.key.as_deref() != Some(taint))
-            {
-                tolerations.push(Toleration {
-                    key: Some(taint.to_owned()),
-                    operator: Some("Exists".to_owned()),
-                    effect: Some("NoExecute".to_owned()),
-                    toleration_seconds: Some(NODE_FAILURE_TOLERATION_SECONDS),
-                    value: None,
-                });
-            }
-        }
+        shorten_node_failure_tolerations(&mut self.spec);
     }
 
     pub(crate) fn into_template(mut self) -> PodTemplateSpec {
@@ -168,5 +154,24 @@ pub(crate) fn secret_source(name: String) -> Volume {
     Volume {
         secret: Some(pod::secret_volume(name, None)),
         ..Volume::default()
+    }
+}
+
+/// Lets a Deployment replace its Pod soon after the node fails. Existing tolerations take precedence.
+pub(crate) fn shorten_node_failure_tolerations(spec: &mut PodSpec) {
+    let tolerations = spec.tolerations.get_or_insert_default();
+    for taint in NODE_FAILURE_TAINTS {
+        if tolerations
+            .iter()
+            .all(|it| it.key.as_deref() != Some(taint))
+        {
+            tolerations.push(Toleration {
+                key: Some(taint.to_owned()),
+                operator: Some("Exists".to_owned()),
+                effect: Some("NoExecute".to_owned()),
+                toleration_seconds: Some(NODE_FAILURE_TOLERATION_SECONDS),
+                value: None,
+            });
+        }
     }
 }

@@ -177,6 +177,23 @@ fn the_values_reach_both_deployments() {
 }
 
 #[test]
+fn the_operator_leaves_a_failed_node_unless_the_values_tolerate_it() {
+    let failed = |taint: &str, seconds: u32| {
+        json!({
+            "key": format!("node.kubernetes.io/{taint}"), "operator": "Exists",
+            "effect": "NoExecute", "tolerationSeconds": seconds,
+        })
+    };
+    let dedicated = json!({"key": "dedicated", "operator": "Exists"});
+    let own = json!([dedicated, failed("not-ready", 600)]);
+    let objects = render("ops", &json!({"operator": {"tolerations": own}}));
+    assert_eq!(
+        pod(&objects, OPERATOR)["tolerations"],
+        json!([own[0], own[1], failed("unreachable", 30)])
+    );
+}
+
+#[test]
 fn a_namespace_scoped_release_needs_no_cluster_scoped_object() {
     let values = json!({"watchNamespace": "db", "clusterResources": false});
     let objects = render("ops", &values);
