@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use wire::{ConfigValidationRequest, ConfigValidationResponse, HostAddresses};
+use wire::{ConfigValidationRequest, ConfigValidationResponse};
 
 use crate::connection::Connection;
 use crate::http2::{self, Decoder, Request};
@@ -118,13 +118,13 @@ fn respond(
         cluster.instance(ordinal)?.watch(connection, *stream);
         return Ok(());
     }
-    let response = if serde_json::from_slice::<Option<HostAddresses>>(body).is_ok() {
-        serde_json::to_vec(&())?
-    } else if let Ok(command) = serde_json::from_slice(body) {
+    let response = if let Ok(command) = serde_json::from_slice(body) {
         serde_json::to_vec(&cluster.execute(ordinal, &command)?)?
-    } else {
-        serde_json::from_slice::<ConfigValidationRequest>(body)?;
+    } else if serde_json::from_slice::<ConfigValidationRequest>(body).is_ok() {
         serde_json::to_vec(&ConfigValidationResponse { error: None })?
+    } else {
+        // Addresses and settings, which the model does not need.
+        serde_json::to_vec(&())?
     };
     connection.write(&http2::response(*stream, &response))
 }
