@@ -54,6 +54,8 @@ pub const MAINTENANCE_STATE: &str = "mysql.katazuke.dev/maintenance-state";
 pub const ZONE: &str = "topology.kubernetes.io/zone";
 /// Pod template annotation whose change requests a rolling restart.
 pub const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+/// Pod annotation: the resource version of the application Secret when its credentials last changed.
+pub const APP_SECRET_VERSION: &str = "mysql.katazuke.dev/app-secret-version";
 /// Cluster annotation: comma-separated names of manually fenced instances.
 pub const FENCED: &str = "mysql.katazuke.dev/fenced";
 /// Pod annotation. Without it, cluster-autoscaler does not remove a node that has a Pod with an

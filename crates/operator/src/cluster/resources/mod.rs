@@ -306,6 +306,7 @@ impl ResourceReconciler {
 
     fn requeue_delay(&self, cluster: &MySQLCluster, errors: &[ReconcileError]) -> Duration {
         let polls = !self.missing_secrets.is_empty()
+            || self.secrets.application.needs_polling
             || cluster.spec.config_map_ref.is_some()
             || active_source(cluster).is_some();
         errors

@@ -10,6 +10,7 @@ use serde_json::json;
 use wire::layout;
 use wire::system_databases::SYSTEM_DATABASES;
 
+use super::mounts::MountRefresher;
 use super::{check_ownership, create_or_get, fetch_secret, user_provided};
 use crate::cluster::resources::apply::repair::{SecretData, repair_secret};
 use crate::cluster::resources::error::ReconcileError;
@@ -44,6 +45,9 @@ const DEFAULT_APP_NAME: &str = "app";
 pub(crate) struct AppSecret {
     /// The last valid contents. Keys can be restored only if removed while this process is running.
     last_known: Option<AppCredentials>,
+    mounts: MountRefresher,
+    /// The Secret can change without a watch event, because the user provided it.
+    pub(crate) needs_polling: bool,
 }
 
 impl AppSecret {
@@ -75,6 +79,8 @@ impl AppSecret {
             self.last_known = credentials(&generated);
             return validate_secret(&generated);
         };
+        self.mounts.refresh_if_changed(pass, &stored).await;
+        self.needs_polling = objects.secret(&name).is_none() && stored.immutable != Some(true);
         if user_provided::is_user_provided(&stored) {
             return user_provided::validate_and_add_ca(client, stored, ca_certificate).await;
         }
@@ -120,7 +126,7 @@ async fn patch_ca_certificate(
 }
 
 /// Returns the user, password and database, or `None` if one is missing.
-fn credentials(secret: &Secret) -> Option<AppCredentials> {
+pub(super) fn credentials(secret: &Secret) -> Option<AppCredentials> {
     Some(AppCredentials {
         user: secret_value(secret, "user")?,
         password: secret_value(secret, "password")?,

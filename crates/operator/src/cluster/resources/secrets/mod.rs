@@ -3,6 +3,7 @@
 
 pub(super) mod addresses;
 mod application;
+mod mounts;
 pub(super) mod references;
 pub(super) mod source;
 mod user_provided;
@@ -34,7 +35,7 @@ use source::plan_source_files;
 pub(super) struct Secrets {
     ca: CaSecret,
     pub(super) ca_rotation: CaRotation,
-    application: AppSecret,
+    pub(super) application: AppSecret,
 }
 
 impl Secrets {
