@@ -7,6 +7,7 @@
 #![warn(missing_docs)]
 
 mod admission;
+mod application;
 mod auto_expand;
 mod backup;
 mod backup_rules;
@@ -36,6 +37,7 @@ mod status;
 mod user;
 
 pub use admission::{AdmissionPolicy, AdmissionRule};
+pub use application::{AppPasswordSpec, LOGINS_SUCCEED};
 pub use auto_expand::AutoExpandSpec;
 pub use backup::{
     BackupSpec, EncryptionType, MySQLBackup, MySQLBackupSpec, RestoreSpec, ScratchSpec,

@@ -89,6 +89,7 @@ pub(crate) const SIZE_LIMITS: &[SizeLimit] = &[
     SizeLimit::Length("spec.rebuild.keepOldVolumeFor", duration::LENGTH_MAX),
     SizeLimit::Length("spec.rebuild.keepArchiveFor", duration::LENGTH_MAX),
     SizeLimit::Length("spec.maxDrainWait", duration::LENGTH_MAX),
+    SizeLimit::Length("spec.password.gracePeriod", duration::LENGTH_MAX),
 ];
 
 /// Returns all rules, in the order of the spec fields.
@@ -233,7 +234,7 @@ pub(crate) fn metadata_rules(labels: &'static str, annotations: &'static str) ->
     ]
 }
 
-fn policy_rules() -> [CelRule; 8] {
+fn policy_rules() -> [CelRule; 9] {
     [
         rule(
             "spec.adopt.clusterUid",
@@ -250,6 +251,7 @@ fn policy_rules() -> [CelRule; 8] {
         duration::rule("spec.rebuild.keepOldVolumeFor", "24h, or 0 for forever"),
         duration::rule("spec.rebuild.keepArchiveFor", "30d, or 0 for forever"),
         duration::rule("spec.maxDrainWait", "10m, or 0 for no wait"),
+        duration::rule("spec.password.gracePeriod", "1h"),
         rule(
             "spec.maxReplicaLagSeconds",
             "self >= 0 && self <= 86400",

@@ -5,6 +5,7 @@
     reason = "two printer columns may have the same type or priority"
 )]
 
+use crate::application::AppPasswordSpec;
 use crate::auto_expand::AutoExpandSpec;
 use crate::backup::{BackupSpec, RestoreSpec};
 use crate::comparison::ComparisonSpec;
@@ -122,6 +123,9 @@ pub struct MySQLClusterSpec {
     /// The certificate that mysqld presents to clients. Changes need no restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<TlsSpec>,
+    /// What happens when the password in the Secret <name>-app changes. By default, the old password ends at once. Changes need no restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password: Option<AppPasswordSpec>,
     /// Durability guarantee of a commit.
     #[serde(default)]
     pub durability: DurabilitySpec,

@@ -63,6 +63,9 @@ pub struct MySQLClusterStatus {
     /// Start of the last full comparison that found all instances equal. The condition InstancesEqual tells whether that still holds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proven_equal_at: Option<Time>,
+    /// End of the grace period of the application's old password. Absent once MySQL has discarded that password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub old_password_valid_until: Option<Time>,
     /// Unused PVCs that are retained.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]

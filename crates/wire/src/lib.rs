@@ -7,6 +7,7 @@
 
 #![warn(missing_docs)]
 
+pub mod application;
 pub mod archive_exit;
 pub mod backup;
 mod command;

@@ -3,6 +3,7 @@
 use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
 
+use crate::application;
 use crate::command::{DurabilityLevel, RecordRevision};
 use crate::comparison::{self, RowMismatch};
 use crate::notice::{AgentRepair, AgentWarning};
@@ -97,6 +98,9 @@ pub struct AgentState {
     /// The comparison of the instances; `None` if the agent is older.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<Box<comparison::State>>,
+    /// The application account; `None` if the agent is older.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application: Option<Box<application::State>>,
 }
 
 /// The last topology received from the operator. It includes the cluster UID, because a volume may

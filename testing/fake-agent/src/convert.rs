@@ -64,6 +64,10 @@ pub fn state(speaker: StateSource, agent: &Agent) -> AgentState {
         warnings: Vec::new(),
         repairs: Vec::new(),
         comparison: crate::findings::comparison(&agent.findings),
+        application: Some(Box::new(wire::application::State {
+            logins: wire::application::Logins::Succeeding,
+            old_password_until_seconds: None,
+        })),
     }
 }
 

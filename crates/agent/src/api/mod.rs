@@ -85,6 +85,10 @@ pub(crate) async fn serve(
                 wire::comparison::PATH_SETTINGS,
                 post(handle_comparison_settings),
             )
+            .route(
+                wire::application::PATH_SETTINGS,
+                post(handle_application_settings),
+            )
             .route(wire::PATH_EXPEDITE, post(handle_expedite))
             .route(wire::PATH_CONFIG_VALIDATION, post(handle_config_validation))
             .route(wire::sql_object::PATH, post(handle_sql_object))
@@ -279,6 +283,15 @@ async fn handle_comparison_settings(
 ) -> axum::response::Result<Json<()>> {
     let settings = serde_json::from_slice(&body).map_err(conflict)?;
     *lock(&agent.comparison_settings) = Some(settings);
+    Ok(Json(()))
+}
+
+async fn handle_application_settings(
+    State(agent): State<Arc<Agent>>,
+    body: Bytes,
+) -> axum::response::Result<Json<()>> {
+    let settings = serde_json::from_slice(&body).map_err(conflict)?;
+    *lock(&agent.application_settings) = Some(settings);
     Ok(Json(()))
 }
 

@@ -7,6 +7,7 @@ use tokio::time::timeout;
 
 use crate::error::{CommandError, failed_to};
 use crate::options::Options;
+use crate::sql::app_account::AppAccount;
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -14,6 +15,9 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(2);
 const ER_TOO_MANY_USER_CONNECTIONS: u16 = 1203;
 
 const ER_USER_LIMIT_REACHED: u16 = 1226;
+
+/// `init_connect` failed after the login, which no change to the account would correct.
+const ER_NEW_ABORTING_CONNECTION: u16 = 1184;
 
 /// Returned before the password is checked.
 const ER_CON_COUNT_ERROR: u16 = 1040;
@@ -87,6 +91,24 @@ impl Credentials {
         Ok(matches!(result, LoginResult::Accepted))
     }
 
+    /// Whether `account` needs an update. A wrong password is not tried, because failed logins can
+    /// lock the account. The right one counts as accepted if the login has no result: after the
+    /// failed logins of any client, `connection_control` delays it beyond the timeout.
+    pub(crate) async fn check_account(
+        &self,
+        options: &Options,
+        account: &AppAccount,
+    ) -> Result<LoginResult, CommandError> {
+        match account.has_password(&self.password) {
+            Some(false) => Ok(LoginResult::Refused("it has another password".to_owned())),
+            Some(true) => {
+                let result = self.check_login(options).await;
+                Ok(result.unwrap_or(LoginResult::Accepted))
+            }
+            None => self.check_login(options).await,
+        }
+    }
+
     /// Tries to log in as the application. An error means that the result is unknown, in which case
     /// the account must not be rewritten.
     pub(crate) async fn check_login(&self, options: &Options) -> Result<LoginResult, CommandError> {
@@ -145,7 +167,9 @@ async fn try_login(options: OptsBuilder) -> Result<LoginResult, CommandError> {
     match timeout(LOGIN_TIMEOUT, login).await {
         Ok(Ok(())) => Ok(LoginResult::Accepted),
         Ok(Err(mysql_async::Error::Server(error))) => match error.code {
-            ER_TOO_MANY_USER_CONNECTIONS | ER_USER_LIMIT_REACHED => Ok(LoginResult::Accepted),
+            ER_TOO_MANY_USER_CONNECTIONS | ER_USER_LIMIT_REACHED | ER_NEW_ABORTING_CONNECTION => {
+                Ok(LoginResult::Accepted)
+            }
             ER_CON_COUNT_ERROR => Err(login_check_error(&error)),
             _ => Ok(LoginResult::Refused(error.to_string())),
         },

@@ -1,12 +1,14 @@
 //! SQL access to the local mysqld: sessions, state queries and account management.
 
 pub(crate) mod accounts;
+pub(crate) mod app_account;
 pub(crate) mod applier;
 pub(crate) mod catalog;
 pub(crate) mod connection_reserve;
 pub(crate) mod definition_changes;
 mod lag;
 pub(crate) mod observe;
+pub(crate) mod password_hash;
 pub(crate) mod probe;
 pub(crate) mod proxied;
 pub(crate) mod proxy_accounts;

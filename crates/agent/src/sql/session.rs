@@ -14,7 +14,7 @@ pub(crate) const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A slower login indicates that mysqld is running but blocked (fact 7).
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Effectively unlimited.
-pub(super) const NO_TIMEOUT: Duration = Duration::from_hours(8760);
+pub(crate) const NO_TIMEOUT: Duration = Duration::from_hours(8760);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SqlError {

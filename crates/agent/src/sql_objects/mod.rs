@@ -10,7 +10,6 @@ mod declared;
 pub(crate) mod definers;
 mod init_sql;
 mod names;
-mod password_hash;
 mod privileges;
 mod user;
 mod validate;

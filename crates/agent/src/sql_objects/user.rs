@@ -8,10 +8,10 @@ use wire::sql_object::{Request, Response, Sensitive, User};
 use super::connection::{Connection, Statement, is_true, text};
 use super::declared::Declared;
 use super::privileges::Privileges;
-use super::{Rejection, password_hash, validate};
+use super::{Rejection, validate};
 use crate::mysqld::credentials::Credentials;
 use crate::sql::accounts::NO_PASSWORD_HISTORY;
-use crate::sql::quote;
+use crate::sql::{password_hash, quote};
 
 const OWNER_ATTRIBUTE: &str = "katazuke_user";
 const GRANT_TABLES: [&str; 6] = [

@@ -63,6 +63,8 @@ pub(crate) struct Agent {
     pub(crate) fsync_samples: Arc<FsyncSamples>,
     /// `None` until an operator has sent them.
     pub(crate) comparison_settings: Mutex<Option<wire::comparison::Settings>>,
+    /// `None` until an operator has sent them.
+    pub(crate) application_settings: Mutex<Option<wire::application::Settings>>,
     subjects: SubjectPattern,
     started: Instant,
 }
@@ -106,6 +108,7 @@ impl Agent {
             hosts,
             fsync_samples: Arc::default(),
             comparison_settings: Mutex::default(),
+            application_settings: Mutex::default(),
             subjects,
             started: Instant::now(),
         }

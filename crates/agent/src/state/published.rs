@@ -54,6 +54,7 @@ impl PublishedState {
             warnings: Vec::new(),
             repairs: Vec::new(),
             comparison: Some(Box::default()),
+            application: Some(Box::default()),
         };
         Self {
             state: Mutex::new(state),

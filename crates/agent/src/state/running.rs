@@ -118,6 +118,8 @@ pub(crate) struct MysqldRuntimeState {
     pub(crate) rejected_app: Option<(Credentials, Instant)>,
     /// The application's login stopped working although the Secret was unchanged.
     pub(crate) app_login_lost: bool,
+    /// Why the last `EnsureApp` failed.
+    pub(crate) app_error: Option<String>,
     /// Digests of the password hashes that the agent set for itself and the administrator.
     pub(crate) local_account_digests: Vec<String>,
     pub(crate) connection_reserve: ConnectionReserve,

@@ -9,6 +9,14 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// The current Unix time.
+pub(crate) fn now_seconds() -> u64 {
+    jiff::Timestamp::now()
+        .as_second()
+        .try_into()
+        .unwrap_or_default()
+}
+
 pub(crate) const NAMES_MAX: usize = 5;
 
 /// Lists the first names for a message. Returns `None` if there are none.

@@ -184,6 +184,8 @@ async fn concurrent_scrapes_use_one_connection_while_logins_hang() {
     let primary = &cluster.instances[0];
     let mut hand = primary.admin_client().await.unwrap();
     let mut other = primary.admin_client().await.unwrap();
+    // The next check of the application's login is due only after the stall has suspended it.
+    crate::user_sql::app_logins::wait_for_success(&cluster).await;
     cluster.execute(1, Command::Fence).await;
     wait_until_ackers_disconnect(&mut hand).await;
     let create = async move { other.query_drop("CREATE USER x").await };

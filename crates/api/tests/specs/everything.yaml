@@ -20,6 +20,7 @@ spec:
   components: [validate_password]
   maxDrainWait: 5m
   maxReplicaLagSeconds: 0
+  password: {gracePeriod: 1h}
   podTemplate:
     labels: {team: payments, example.com/tier: gold}
     annotations: {example.com/Owner: "Ann, team payments"}

@@ -197,6 +197,9 @@ fn condition_advice(condition: &Condition, situation: &str) -> Option<Advice> {
         | (api::PROGRESSING, "Blocked")
         | (_, "SingleInstance") => return None,
         ("Verified", _) => (Runbook::BackupVerificationFailed, "backup list"),
+        (api::LOGINS_SUCCEED, _) if condition.status == "False" => {
+            return Some((Level::Critical, Runbook::LoginsFailing, "status"));
+        }
         _ if is_stopped && !(situation == "Paused" && matches!(kind, "Archiving" | "BackedUp")) => {
             return None;
         }
@@ -229,6 +232,7 @@ fn warning_advice(warning: &ClusterWarning) -> Advice {
         "BinlogPurgeBlocked" | "BinlogsPurgedEarly" | "RelayLogFull" | "VolumeFilling" => {
             (Level::Warning, Runbook::DiskFilling)
         }
+        "LoginsRefused" => (Level::Warning, Runbook::LoginsFailing),
         "ConnectionsExhausted" => (Level::Warning, Runbook::ConnectionsExhausted),
         "CaRotationInProgress" => (Level::Notice, Runbook::CertificateEnding),
         "CaRotationBlocked" | "CaRotationNeedsConfirmation" | "ServerCertificateExpiring" => {

@@ -45,6 +45,7 @@ runbooks!(
     GameDayFailed,
     InstancesDiffer,
     InstancesNotCompared,
+    LoginsFailing,
     NotDurable,
     NotReconciled,
     ObjectFoughtOver,

@@ -122,6 +122,13 @@ fn only_abnormal_conditions_are_problems() {
         ("FieldConflict", "False", "None", None),
         ("Verified", "Unknown", "NotVerified", None),
         ("InstancesEqual", "Unknown", "Disabled", None),
+        ("LoginsSucceed", "Unknown", "AgentOutdated", None),
+        (
+            "LoginsSucceed",
+            "False",
+            "LoginsFailing",
+            Some((Level::Critical, Runbook::LoginsFailing)),
+        ),
         (
             "InstancesEqual",
             "Unknown",

@@ -95,6 +95,7 @@ fn copy_spec(source: &MySQLClusterSpec, restore: RestoreSpec) -> MySQLClusterSpe
         }),
         // The source's names and certificate do not identify the new cluster.
         tls: None,
+        password: source.password,
         durability: source.durability,
         deletion: source.deletion,
         backup: source.backup,

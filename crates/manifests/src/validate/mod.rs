@@ -81,6 +81,7 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
         components,
         max_replica_lag_seconds,
         max_drain_wait,
+        password,
         pod_template,
         primary_service,
         replica_service,
@@ -112,6 +113,8 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
     validator.validate_config_map_ref(config_map_ref.as_ref());
     validator.validate_replica_lag(max_replica_lag_seconds);
     validator.validate_duration("spec.maxDrainWait", &max_drain_wait);
+    let grace_period = password.unwrap_or_default().grace_period;
+    validator.validate_duration("spec.password.gracePeriod", &grace_period);
     validator.validate_pod_template(&pod_template);
     validator.validate_durations(failover, &rebuild);
     validator.validate_services(&primary_service, &replica_service);

@@ -52,6 +52,7 @@ pub(super) struct AgentConnector {
     /// Sent likewise, if the cluster has a proxy.
     pub(super) harmless_objects: watch::Receiver<Option<Vec<String>>>,
     pub(super) comparison: watch::Receiver<Option<wire::comparison::Settings>>,
+    pub(super) application: watch::Receiver<Option<wire::application::Settings>>,
 }
 
 impl AgentConnector {
@@ -231,6 +232,11 @@ async fn watch(
         &connection,
         wire::comparison::PATH_SETTINGS,
         &connector.comparison,
+    );
+    let _application = spawn_sender(
+        &connection,
+        wire::application::PATH_SETTINGS,
+        &connector.application,
     );
     *lock(&shared.connection) = Some(connection);
     let _connected = trigger.track_connection();

@@ -135,6 +135,7 @@ pub struct AgentPool {
     hosts: watch::Sender<HostAddresses>,
     harmless_objects: watch::Sender<Option<Vec<String>>>,
     comparison: watch::Sender<Option<wire::comparison::Settings>>,
+    application: watch::Sender<Option<wire::application::Settings>>,
     /// Instances without a link count as unreachable since this time.
     created_at: Instant,
 }
@@ -156,6 +157,7 @@ impl AgentPool {
             hosts: watch::Sender::default(),
             harmless_objects: watch::Sender::default(),
             comparison: watch::Sender::default(),
+            application: watch::Sender::default(),
             created_at: Instant::now(),
         }
     }
@@ -169,6 +171,14 @@ impl AgentPool {
         };
         self.comparison
             .send_if_modified(|current| current.replace(settings) != Some(settings));
+        let password = spec.password.clone().unwrap_or_default();
+        if let Some(grace_period_seconds) = password.grace_period_seconds() {
+            let settings = wire::application::Settings {
+                grace_period_seconds,
+            };
+            self.application
+                .send_if_modified(|current| current.replace(settings) != Some(settings));
+        }
         let names = spec.proxy.as_ref().map(|proxy| &proxy.harmless_objects);
         if self.harmless_objects.borrow().as_ref() != names {
             self.harmless_objects.send_replace(names.cloned());
@@ -217,6 +227,7 @@ impl AgentPool {
                     hosts: self.hosts.subscribe(),
                     harmless_objects: self.harmless_objects.subscribe(),
                     comparison: self.comparison.subscribe(),
+                    application: self.application.subscribe(),
                 };
                 AgentLink::open(address, connector, self.trigger.clone())
             });

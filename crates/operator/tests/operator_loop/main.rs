@@ -9,6 +9,7 @@
 
 mod adoption;
 mod api_load;
+mod application;
 mod backups;
 mod certificates;
 mod clusters;

@@ -12,10 +12,11 @@ use wire::{CommandOutcome, ServerState};
 use crate::error::CommandError;
 use crate::mysqld::credentials::{Credentials, LoginResult};
 use crate::operations::CommandSession;
+use crate::sql::app_account::AppAccount;
 use crate::sql::quote;
-use crate::sql::session::first_text;
-use crate::util::lock;
-use statements::AppAccounts;
+use crate::sql::session::{STATEMENT_TIMEOUT, SqlError, first_text};
+use crate::util::{lock, now_seconds};
+use statements::{AppAccounts, policy_statements};
 
 /// Allows for the semi-sync acknowledgement of each account statement.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -32,30 +33,52 @@ fn login_rejected_error(app: &Credentials, reason: &str) -> CommandError {
     ))
 }
 
-/// Creates or updates the account and database if the login fails, then locks former accounts.
 pub(crate) async fn ensure(
     context: &mut CommandSession<'_>,
 ) -> Result<CommandOutcome, CommandError> {
+    let result = update(context).await;
+    lock(&context.running.state).app_error = result.as_ref().err().map(ToString::to_string);
+    result
+}
+
+/// Applies the password policy, creates or updates the account and database if the login fails,
+/// then locks former accounts.
+async fn update(context: &mut CommandSession<'_>) -> Result<CommandOutcome, CommandError> {
     let app = Credentials::read(&context.agent.options.app_dir)?;
     let server = context.observe().await?;
     if server.read_only || server.offline || lock(&context.running.state).source.is_some() {
         return Err(CommandError::not_writable());
     }
-    let options = &context.agent.options;
     let notices = &context.agent.notices;
+    let settings = *lock(&context.agent.application_settings);
     let mut accounts = AppAccounts::read(&mut context.session, &app).await?;
-    // Only the first application account can have been inherited from a source.
-    let has_predecessor = {
+    let (previous, is_login_lost) = {
         let runtime = lock(&context.running.state);
-        runtime.app.is_some() || runtime.app_login_lost
+        (runtime.app.clone(), runtime.app_login_lost)
     };
-    if has_predecessor {
+    // Only the first application account can have been inherited from a source.
+    if previous.is_some() || is_login_lost {
         accounts.discard_password();
     }
-    let login = if accounts.is_missing() {
-        LoginResult::Refused("the account does not exist".to_owned())
+    let mut is_new_password = false;
+    if let Some(account) = read_account(context, &app).await? {
+        // First, so that neither depends on whether MySQL accepts the Secret's password.
+        let statements = policy_statements(&app, &account, settings, now_seconds());
+        write_accounts(context, &statements, &server).await?;
+        let is_changed = |it: &Credentials| it.user == app.user && it.password != app.password;
+        is_new_password = match account.has_password(&app.password) {
+            Some(has_password) => !has_password,
+            None => previous.as_ref().is_some_and(is_changed),
+        };
+    }
+    // A lost login means that the password was changed by hand. That one gets no grace period.
+    if is_new_password && !is_login_lost && settings.is_some_and(|it| it.grace_period_seconds > 0) {
+        accounts.begin_grace_period(now_seconds());
+    }
+    let login = if previous.is_some_and(|it| it.database != app.database) {
+        LoginResult::Refused("its database has changed".to_owned())
     } else {
-        app.check_login(options).await?
+        check_account(context, &app).await?
     };
     if let LoginResult::Refused(reason) = login {
         let before = lock(&context.running.state).rejected_app.clone();
@@ -63,7 +86,7 @@ pub(crate) async fn ensure(
             return Err(login_rejected_error(&app, &reason));
         }
         write_accounts(context, &accounts.update_statements(&app), &server).await?;
-        if let LoginResult::Refused(reason) = app.check_login(options).await? {
+        if let LoginResult::Refused(reason) = check_account(context, &app).await? {
             lock(&context.running.state).rejected_app = Some((app.clone(), Instant::now()));
             return Err(login_rejected_error(&app, &reason));
         }
@@ -75,7 +98,7 @@ pub(crate) async fn ensure(
                 quote::account(&app.user, "%")
             );
             notices.record_repair("AppPasswordRetained", &message);
-        } else if lock(&context.running.state).app_login_lost {
+        } else if is_login_lost {
             let message = format!(
                 "Restored the application account {} from its Secret after its login failed.",
                 app.user
@@ -93,9 +116,29 @@ pub(crate) async fn ensure(
         notices.record_repair("FormerAppAccountLocked", &message);
     }
     lock(&context.running.state).app_login_lost = false;
+    lock(&context.running.state).rejected_app = None;
     lock(&context.running.state).app = Some(app);
     context.observe().await?;
     Ok(CommandOutcome::Done)
+}
+
+async fn read_account(
+    context: &mut CommandSession<'_>,
+    app: &Credentials,
+) -> Result<Option<AppAccount>, SqlError> {
+    AppAccount::read(&mut context.session, &app.user, STATEMENT_TIMEOUT).await
+}
+
+async fn check_account(
+    context: &mut CommandSession<'_>,
+    app: &Credentials,
+) -> Result<LoginResult, CommandError> {
+    match read_account(context, app).await? {
+        Some(account) => app.check_account(&context.agent.options, &account).await,
+        None => Ok(LoginResult::Refused(
+            "the account does not exist".to_owned(),
+        )),
+    }
 }
 
 async fn write_accounts(

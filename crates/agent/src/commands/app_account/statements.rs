@@ -4,8 +4,11 @@
 //! A former account is locked instead of dropped: it may be the definer of views, triggers,
 //! routines and events, which keep working with a locked definer.
 
+use wire::application::Settings;
+
 use crate::mysqld::credentials::Credentials;
 use crate::sql::accounts::{CAN_RETAIN_PASSWORD, IS_APP_ACCOUNT, NO_PASSWORD_HISTORY};
+use crate::sql::app_account::{AppAccount, RETAINED_AT};
 use crate::sql::quote;
 use crate::sql::session::{Session, SqlError, column_text};
 
@@ -17,6 +20,24 @@ fn attribute(mark: &str) -> String {
     format!("ATTRIBUTE '{{\"katazuke_app\": \"{mark}\"}}'")
 }
 
+/// Exempts the account from expiry, which also revives a password that is past its lifetime, and
+/// ends a grace period that is over.
+pub(super) fn policy_statements(
+    app: &Credentials,
+    account: &AppAccount,
+    settings: Option<Settings>,
+    now_seconds: u64,
+) -> Vec<String> {
+    let alter = format!("ALTER USER IF EXISTS {}", quote::account(&app.user, "%"));
+    let exempt = account
+        .can_expire
+        .then(|| format!("{alter} PASSWORD EXPIRE NEVER"));
+    let discard = account
+        .is_grace_period_over(settings, now_seconds)
+        .then(|| format!("{alter} DISCARD OLD PASSWORD ATTRIBUTE '{{\"{RETAINED_AT}\": null}}'"));
+    exempt.into_iter().chain(discard).collect()
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum AccountState {
     Missing,
@@ -25,6 +46,8 @@ enum AccountState {
     /// Unmarked, with a password that its clients can keep, for example after a migration.
     Inherited,
     Current,
+    /// Current, with a password whose grace period begins at this Unix time.
+    Rotating(u64),
     Retired,
 }
 
@@ -71,10 +94,6 @@ impl AppAccounts {
         })
     }
 
-    pub(super) fn is_missing(&self) -> bool {
-        self.own == AccountState::Missing
-    }
-
     pub(super) fn retains_password(&self) -> bool {
         self.own == AccountState::Inherited
     }
@@ -86,12 +105,22 @@ impl AppAccounts {
         }
     }
 
+    /// Keeps the application account's password valid beside the Secret's.
+    pub(super) fn begin_grace_period(&mut self, now_seconds: u64) {
+        if self.own == AccountState::Current {
+            self.own = AccountState::Rotating(now_seconds);
+        }
+    }
+
     /// Makes the account match the Secret.
     pub(super) fn update_statements(&self, app: &Credentials) -> Vec<String> {
         let account = quote::account(&app.user, "%");
         let password = quote::literal(&app.password);
-        let options =
-            format!("IDENTIFIED WITH caching_sha2_password BY {password} {NO_PASSWORD_HISTORY}");
+        let policy = format!("PASSWORD EXPIRE NEVER {NO_PASSWORD_HISTORY}");
+        let options = format!("IDENTIFIED WITH caching_sha2_password BY {password} {policy}");
+        let retain = format!(
+            "ALTER USER {account} IDENTIFIED BY {password} RETAIN CURRENT PASSWORD {policy}"
+        );
         let mark = attribute(CURRENT);
         let database = quote::identifier(&app.database);
         let mut statements = vec![format!("CREATE DATABASE IF NOT EXISTS {database}")];
@@ -106,6 +135,9 @@ impl AppAccounts {
                 "ALTER USER {account} {options} ACCOUNT UNLOCK {mark}"
             )],
             AccountState::Inherited => Vec::new(),
+            AccountState::Rotating(since) => vec![format!(
+                "{retain} ATTRIBUTE '{{\"{RETAINED_AT}\": {since}}}'"
+            )],
             AccountState::Unmarked | AccountState::Current => {
                 vec![format!("ALTER USER {account} {options} {mark}")]
             }
@@ -122,12 +154,7 @@ impl AppAccounts {
         statements.push(format!("GRANT ALL ON {pattern}.* TO {account}"));
         // Last, because a retry would find the mark and change the plugin, which discards the
         // retained password.
-        statements.extend(self.retains_password().then(|| {
-            format!(
-                "ALTER USER {account} IDENTIFIED BY {password} RETAIN CURRENT PASSWORD \
-                 {NO_PASSWORD_HISTORY} {mark}"
-            )
-        }));
+        statements.extend(self.retains_password().then(|| format!("{retain} {mark}")));
         statements
     }
 

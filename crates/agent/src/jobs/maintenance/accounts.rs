@@ -13,17 +13,18 @@ use crate::error::{CommandError, failed_to};
 use crate::mysqld::credentials::{Credentials, LoginResult};
 use crate::mysqld::init_file;
 use crate::operations::{CommandSession, is_serving_writes, last_server_state, peer_accounts};
-use crate::options::{ADMIN_PASSWORD_FILE, Options, READER_PASSWORD_FILE};
+use crate::options::{ADMIN_PASSWORD_FILE, READER_PASSWORD_FILE};
 use crate::sql::accounts::{
     ADMIN_USER, AGENT_USER, READER_USER, ReplicationAccount, is_replication_account,
 };
-use crate::sql::session::{Session, SqlError, column_text, column_texts};
+use crate::sql::app_account::AppAccount;
+use crate::sql::session::{NO_TIMEOUT, Session, SqlError, column_text, column_texts};
 use crate::sql::{applier, quote};
 use crate::sql_objects::definers::DefinerGrants;
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
-use crate::util::lock;
 use crate::util::schedule::sleep_aligned;
+use crate::util::{lock, now_seconds};
 
 const WARNING: &str = "SystemAccountsDamaged";
 /// Consecutive unsuccessful checks before the warning. An import causes a few.
@@ -92,7 +93,7 @@ pub(super) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
         running,
         session: Session::lazy(running.login.clone()),
         checksums: Vec::new(),
-        app_digests: Vec::new(),
+        checked_app: None,
         definers: DefinerGrants::default(),
     };
     let mut failures = 0_u32;
@@ -136,7 +137,7 @@ struct AccountMonitor<'a> {
     /// Checksums of the grant tables at the previous check, if it found damage.
     checksums: Vec<String>,
     /// The application account when its login was last checked.
-    app_digests: Vec<String>,
+    checked_app: Option<AppAccount>,
     definers: DefinerGrants,
 }
 
@@ -151,7 +152,7 @@ impl AccountMonitor<'_> {
         if !(peers_intact && local_intact) {
             self.require_settled_tables().await?;
             self.restore().await?;
-            self.app_digests.clear();
+            self.checked_app = None;
         }
         self.checksums.clear();
         if !is_serving_writes(&self.agent.published, self.running) {
@@ -299,23 +300,34 @@ impl AccountMonitor<'_> {
         Ok(())
     }
 
-    /// Checks the application's login when its password or database grants have changed. A missing
-    /// account is checked every time, because it works until the next `FLUSH PRIVILEGES`.
+    /// Reports the application account as not ready if it needs a change, so that the operator sends
+    /// `EnsureApp`. Its login is checked when the account has changed. A missing account is checked
+    /// every time, because it works until the next `FLUSH PRIVILEGES`.
     async fn check_app_account(&mut self) -> Result<(), CommandError> {
         let Some(app) = lock(&self.running.state).app.clone() else {
             return Ok(());
         };
-        let query = format!(
-            "SELECT SHA2(CONCAT(HEX(authentication_string), db), 256) AS digest \
-             FROM mysql.user JOIN mysql.db USING (user, host) WHERE host='%' AND user={} ORDER BY db",
-            quote::literal(&app.user)
-        );
-        let rows = self.session.query_without_timeout(&query).await?;
-        let current: Vec<String> = column_texts(&rows, "digest");
-        if current.is_empty() || current != self.app_digests {
-            recheck_login(&self.agent.options, self.running, &app).await?;
-            self.app_digests = current;
+        let options = &self.agent.options;
+        if Credentials::read(&options.app_dir)? != app {
+            return Ok(());
         }
+        let account = AppAccount::read(&mut self.session, &app.user, NO_TIMEOUT).await?;
+        let login = match &account {
+            Some(_) if account == self.checked_app => LoginResult::Accepted,
+            Some(account) => app.check_account(options, account).await?,
+            None => app.check_login(options).await?,
+        };
+        let is_lost = matches!(login, LoginResult::Refused(_));
+        let settings = *lock(&self.agent.application_settings);
+        let violates_policy = account
+            .as_ref()
+            .is_some_and(|it| it.can_expire || it.is_grace_period_over(settings, now_seconds()));
+        if (is_lost || violates_policy) && Credentials::read(&options.app_dir)? == app {
+            let mut runtime = lock(&self.running.state);
+            runtime.app = None;
+            runtime.app_login_lost = is_lost;
+        }
+        self.checked_app = account.filter(|_| !is_lost);
         Ok(())
     }
 }
@@ -336,24 +348,6 @@ fn may_block_read_only(server: &ServerState) -> bool {
 fn is_intact(row: &Row, peer: &ReplicationAccount) -> bool {
     let has = |column, value: &str| column_text(row, column).as_deref() == Some(value);
     has("user", &peer.user) && has("subject", &peer.subject) && has("intact", "1")
-}
-
-/// Reports the account as not ready if its verified credentials no longer work. The operator then
-/// sends `EnsureApp`.
-async fn recheck_login(
-    options: &Options,
-    running: &RunningMysqld,
-    app: &Credentials,
-) -> Result<(), CommandError> {
-    if let LoginResult::Refused(_) = app.check_login(options).await?
-        && Credentials::read(&options.app_dir)? == *app
-    {
-        let mut runtime = lock(&running.state);
-        runtime.app = None;
-        runtime.rejected_app = None;
-        runtime.app_login_lost = true;
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 pub(crate) mod accounts;
 mod binlog_rotation;
 pub(crate) mod events;
+mod logins;
 mod postponed_accounts;
 mod warnings;
 
@@ -29,6 +30,7 @@ pub(crate) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
     }
     tokio::join!(
         accounts::run(agent, running),
+        logins::run(agent, running),
         postponed_accounts::run(agent, running),
         binlog_rotation::run(agent, running),
         events::run(agent, running),

@@ -1,6 +1,8 @@
 //! The SQL of applications and administrators does not break the agent.
 
 mod accounts;
+pub(crate) mod app_logins;
+mod app_password;
 mod declared;
 mod events;
 mod missing_keys;

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::act::delays::DueActions;
 use super::notices::AgentNotices;
-use super::status::{self, comparison::PrimaryReport};
+use super::status::{self, application::ApplicationReport, comparison::PrimaryReport};
 use crate::context::ResourceReport;
 use crate::context::explanations::PassExplanation;
 
@@ -29,16 +29,19 @@ pub(super) struct PassDecision {
     /// The warnings and repairs of reachable agents.
     pub notices: BTreeMap<Ordinal, AgentNotices>,
     pub comparison: PrimaryReport,
+    pub application: ApplicationReport,
 }
 
 impl PassDecision {
     pub(super) fn explanation(&self, resources: &ResourceReport) -> PassExplanation {
+        let logins = self.application.failure(&self.observed);
+        let abnormal = resources.abnormal_conditions().cloned();
         PassExplanation {
             at: status::now().0,
             observed: self.observed.clone(),
             judgement: self.judgement.clone(),
             plan: self.plan.clone(),
-            abnormal_conditions: resources.abnormal_conditions().cloned().collect(),
+            abnormal_conditions: logins.into_iter().chain(abnormal).collect(),
         }
     }
 }

@@ -31,6 +31,7 @@ use super::priority::request_priority;
 use super::requeue::{
     API_ERROR_BACKOFF, MIN_PASS_INTERVAL, Requeue, Timers, follows_progress, next_requeue,
 };
+use super::status::application::{ApplicationReport, old_agent_warnings};
 use super::status::comparison::PrimaryReport;
 use super::status::writer::{StatusWriter, report_invalid_record};
 use super::{backup, first_start, resource_requests};
@@ -200,19 +201,21 @@ impl HaReconciler {
             &mut judgement,
             &mut plan,
         );
+        let old_agent_warnings = old_agent_warnings(&observed, &base.spec, resources);
         let due = self
             .delays
             .due_actions(&observed, judgement.situation, &plan, resources);
         Ok(PassDecision {
             budget: advise_budget(&classified),
             comparison: PrimaryReport::new(&observed, agents),
+            application: ApplicationReport::new(&observed, agents),
             due: self.executor.hold_back(&plan, due),
             base,
             observed,
             judgement,
             plan,
             archives: archives_by_instance(agents),
-            notices: notices_by_instance(agents),
+            notices: notices_by_instance(agents, &old_agent_warnings),
         })
     }
 

@@ -84,6 +84,7 @@ impl FakeAgent {
             wire::PATH_HOSTS,
             wire::PATH_HARMLESS_OBJECTS,
             wire::comparison::PATH_SETTINGS,
+            wire::application::PATH_SETTINGS,
         ];
         if ignored.contains(&request.uri().path()) {
             return Response::new(Full::new(Bytes::from("null")).boxed_unsync());

@@ -254,6 +254,7 @@ impl SimulatedAgent {
         }
         let is_harmless_list = request.uri().path() == wire::PATH_HARMLESS_OBJECTS;
         let is_settings = request.uri().path() == wire::comparison::PATH_SETTINGS;
+        let is_application = request.uri().path() == wire::application::PATH_SETTINGS;
         let is_validation = request.uri().path() == wire::PATH_CONFIG_VALIDATION;
         let body = request
             .into_body()
@@ -265,6 +266,10 @@ impl SimulatedAgent {
             self.state().ok_or(std::io::ErrorKind::ConnectionReset)?;
             super::validate_config(&body)
         } else if is_settings {
+            Bytes::from("null")
+        } else if is_application {
+            let received = &mut self.simulation.lock().unwrap().application_settings;
+            received.insert(self.instance(), serde_json::from_slice(&body).unwrap());
             Bytes::from("null")
         } else if is_harmless_list {
             let received = &mut self.simulation.lock().unwrap().harmless_objects;

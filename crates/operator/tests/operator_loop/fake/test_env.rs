@@ -68,6 +68,8 @@ pub(crate) struct SimulationState {
     pub(crate) upgrade_answers: BTreeMap<String, super::images::UpgradeAnswer>,
     /// What each agent last received as `spec.proxy.harmlessObjects`.
     pub(crate) harmless_objects: BTreeMap<String, Vec<String>>,
+    /// What each agent last received as `spec.password`.
+    pub(crate) application_settings: BTreeMap<String, wire::application::Settings>,
     /// The number of upcoming commands to reject.
     pub(crate) refuse_next: u32,
     /// Whether new operators start with game days disabled.

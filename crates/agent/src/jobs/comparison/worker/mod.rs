@@ -22,8 +22,8 @@ use super::{IDLE_INTERVAL, message, peers};
 use crate::jobs::standby::comparison::requests::Requests;
 use crate::sql::session::SqlError;
 use crate::state::Agent;
-use crate::util::lock;
 use crate::util::schedule::sleep_aligned;
+use crate::util::{lock, now_seconds};
 
 /// Several tables take turns, so that a large one does not hold up the others.
 const PASSES_MAX: usize = 8;
@@ -372,11 +372,4 @@ fn follow_topology(agent: &Agent, replicas: &mut Replicas) {
             replicas.follow(&stored.topology);
         }
     });
-}
-
-fn now_seconds() -> u64 {
-    jiff::Timestamp::now()
-        .as_second()
-        .try_into()
-        .unwrap_or_default()
 }

@@ -6,12 +6,12 @@ use gtid::Uuid;
 use tokio::time::{Instant, sleep};
 use wire::source::Comparison;
 
-use super::{Worker, now_seconds};
+use super::Worker;
 use crate::jobs::comparison::connections::{Connections, Interruption};
 use crate::jobs::comparison::ledger::Ledger;
 use crate::jobs::comparison::pass::{Pass, Reading, Target, Verdict};
 use crate::jobs::comparison::{IDLE_INTERVAL, message};
-use crate::util::lock;
+use crate::util::{lock, now_seconds};
 
 const SUPERVISION_INTERVAL: Duration = Duration::from_millis(50);
 /// A step of this age yields to DDL that MySQL does not reproduce.

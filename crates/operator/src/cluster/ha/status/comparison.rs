@@ -159,7 +159,7 @@ fn next_step(observed: &Observed, spec: &ComparisonSpec, state: &State) -> Strin
     }
 }
 
-fn command(observed: &Observed, subcommand: &str) -> String {
+pub(super) fn command(observed: &Observed, subcommand: &str) -> String {
     format!(
         "kubectl katazuke {subcommand} {} -n {}",
         observed.cluster, observed.namespace

@@ -3,6 +3,7 @@
 //! The status has no continuously changing values, so a stable cluster causes no writes.
 //! `status.ha` is left unchanged; only `act` writes it.
 
+pub(super) mod application;
 pub(super) mod comparison;
 mod disruption;
 mod progress;
@@ -72,7 +73,12 @@ pub(super) fn build_status(
         .filter(|instance| instance.role.is_some())
         .count();
     let mut all = conditions::conditions(observed, judgement);
-    clear_ready_if_unreconciled(&mut all, &resources.conditions);
+    let application = &inputs.decision.application;
+    let logins = application.condition(observed);
+    let mut found = resources.conditions.iter();
+    clear_ready_if_false(&mut all, found.find(|it| it.kind == "Reconciled"));
+    clear_ready_if_false(&mut all, logins.as_ref());
+    all.extend(logins);
     all.extend(resources.conditions.iter().cloned());
     all.extend(inputs.progress.clone());
     let compared = &inputs.decision.comparison;
@@ -118,6 +124,7 @@ pub(super) fn build_status(
         maintenance: resources.postponed_work(Some(previous)).cloned(),
         disruption: inputs.disruption.clone(),
         proven_equal_at: proven_equal_at.max(previous.proven_equal_at.clone()),
+        old_password_valid_until: application.old_password_valid_until(previous),
         retained_volumes: match &observed.unused_pvcs {
             Seen::Present(unused) => unused
                 .iter()
@@ -239,12 +246,9 @@ pub(super) fn only_messages_differ(
     without_messages(previous) == without_messages(desired)
 }
 
-/// Sets `Ready` to false while `Reconciled` is false.
-fn clear_ready_if_unreconciled(all: &mut [Condition], found: &[Condition]) {
-    let Some(unreconciled) = found
-        .iter()
-        .find(|c| c.kind == "Reconciled" && c.status == Some(false))
-    else {
+/// Sets a true `Ready` to false while `required` is false.
+fn clear_ready_if_false(all: &mut [Condition], required: Option<&Condition>) {
+    let Some(unmet) = required.filter(|c| c.status == Some(false)) else {
         return;
     };
     for ready in all
@@ -252,8 +256,8 @@ fn clear_ready_if_unreconciled(all: &mut [Condition], found: &[Condition]) {
         .filter(|c| c.kind == "Ready" && c.status == Some(true))
     {
         ready.status = Some(false);
-        ready.reason = unreconciled.reason;
-        ready.message.clone_from(&unreconciled.message);
+        ready.reason = unmet.reason;
+        ready.message.clone_from(&unmet.message);
     }
 }
 
@@ -265,13 +269,17 @@ fn status_message(inputs: &StatusInputs<'_>) -> String {
         plan,
         ..
     } = inputs.decision;
-    let mut text = judgement.why.clone();
+    // Failing logins come first, because clients are affected in any situation.
+    let mut text = match inputs.decision.application.failure(observed) {
+        Some(failure) => format!("{} · {}", failure.message, judgement.why),
+        None => judgement.why.clone(),
+    };
     let blocker = match plan {
         Plan::Wait(blocker) | Plan::NeedsHuman(blocker) => Some(blocker.as_str()),
         Plan::Settled | Plan::Do(_) => inputs.failure_message.as_deref(),
     };
     let blocker = blocker
-        .filter(|blocker| !text.starts_with(blocker))
+        .filter(|blocker| !judgement.why.starts_with(blocker))
         .map(str::to_owned);
     let found = inputs
         .resources
@@ -479,7 +487,7 @@ mod tests {
             reason: "SpecRefused",
             message: "x".into(),
         };
-        clear_ready_if_unreconciled(&mut all, &[unreconciled]);
+        clear_ready_if_false(&mut all, Some(&unreconciled));
         assert_eq!((all[0].status, all[0].reason), (Some(false), "SpecRefused"));
     }
 }

@@ -24,7 +24,7 @@ static VERIFIED: Mutex<BTreeSet<[u8; 32]>> = Mutex::new(BTreeSet::new());
 const VERIFIED_MAX: usize = 100_000;
 
 /// Every declared account is checked once a minute, and the hash is slow by design.
-pub(super) fn matches_cached(hash: &[u8], password: &str) -> Option<bool> {
+pub(crate) fn matches_cached(hash: &[u8], password: &str) -> Option<bool> {
     let key = sha256(&[&sha256(&[hash]), password.as_bytes()]);
     if lock(&VERIFIED).contains(&key) {
         return Some(true);

@@ -1,0 +1,152 @@
+//! Changes of the application's password, and the status of its logins.
+
+use std::time::Duration;
+
+use k8s_openapi::ByteString;
+use manifests::labels::{APP_SECRET_VERSION, RESTARTED_AT};
+use serde_json::{Value, json};
+use wire::AgentState;
+use wire::application::{Logins, State};
+
+use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, start_healthy_cluster};
+use crate::fake::test_env::{NAMESPACE, TestEnv};
+use crate::images::deleted_instances;
+use crate::secrets::warning_messages;
+use crate::settings::update_spec;
+
+const FAILURE: &str = "New sessions of the application account app fail: ERROR 1203.";
+
+async fn report(env: &TestEnv, adjust: Option<fn(&mut AgentState)>) {
+    env.simulation.lock().unwrap().adjust_state = adjust;
+    env.advance(SETTLE_TIME).await;
+}
+
+/// The status and reason of `Ready` and `LoginsSucceed`.
+fn conditions(env: &TestEnv) -> Value {
+    json!(["Ready", "LoginsSucceed"].map(|kind| {
+        let condition = env.condition("shop", kind);
+        json!([condition["status"], condition["reason"]])
+    }))
+}
+
+fn encoded(text: &str) -> Value {
+    json!(ByteString(text.as_bytes().to_vec()))
+}
+
+#[tokio::test(start_paused = true)]
+async fn changed_password_annotates_each_pod_once() {
+    for (is_provided, seconds) in [(false, 1), (true, 11)] {
+        let env = TestEnv::new(80, &[("shop", 2)]);
+        if is_provided {
+            let secret = json!({
+                "apiVersion": "v1", "kind": "Secret",
+                "metadata": {"name": "shop-app", "namespace": NAMESPACE},
+                "data": {"user": encoded("u"), "password": encoded("p"), "database": encoded("d")},
+            });
+            env.api.put("v1", "secrets", secret);
+        }
+        let _process = start_healthy_cluster(&env, "shop", 2).await;
+        env.advance(SETTLE_TIME).await;
+        let annotated = |env: &TestEnv| {
+            let pods = env.api.all("pods").into_iter();
+            pods.filter(|pod| pod["metadata"]["annotations"][APP_SECRET_VERSION].is_string())
+                .count()
+        };
+        assert_eq!(annotated(&env), 0);
+        env.api.change("secrets", "shop-app", |secret| {
+            secret["data"]["password"] = encoded("new");
+        });
+        let timeout = Duration::from_secs(seconds);
+        env.wait_until("the annotations", timeout, |env| annotated(env) == 2)
+            .await;
+        assert_idle(&env).await;
+        assert_eq!(deleted_instances(&env), [] as [String; 0]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn grace_period_reaches_the_agents_and_its_end_the_status() {
+    let env = TestEnv::new(81, &[("shop", 2)]);
+    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    let received = || {
+        let settings = &env.simulation.lock().unwrap().application_settings;
+        let periods = settings.values().map(|it| it.grace_period_seconds);
+        periods.collect::<Vec<_>>()
+    };
+    assert_eq!(received(), [0, 0]);
+    update_spec(&env, &json!({"password": {"gracePeriod": "1h"}}));
+    let retains = |state: &mut AgentState| {
+        let application = state.application.as_mut().unwrap();
+        application.old_password_until_seconds = Some(3600);
+    };
+    report(&env, Some(retains)).await;
+    assert_eq!(received(), [3600, 3600]);
+    let end = || env.status("shop")["oldPasswordValidUntil"].clone();
+    assert_eq!(end(), "1970-01-01T01:00:00Z");
+    report(&env, Some(|it| it.application = Some(Box::default()))).await;
+    assert_eq!(end(), "1970-01-01T01:00:00Z");
+    assert_eq!(
+        conditions(&env),
+        json!([["True", "Serving"], ["Unknown", "NotChecked"]])
+    );
+    report(&env, None).await;
+    assert_eq!(end(), Value::Null);
+    assert_eq!(deleted_instances(&env), [] as [String; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn failing_logins_clear_ready_but_neither_fail_over_nor_hold_up_a_restart() {
+    let env = TestEnv::new(82, &[("shop", 3)]);
+    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let epoch = env.status("shop")["ha"]["epoch"].clone();
+    let fails = |state: &mut AgentState| {
+        let message = FAILURE.to_owned();
+        state.application = Some(Box::new(State {
+            logins: Logins::Failing { message },
+            old_password_until_seconds: None,
+        }));
+    };
+    report(&env, Some(fails)).await;
+    let failing = json!([["False", "LoginsFailing"], ["False", "LoginsFailing"]]);
+    assert_eq!(conditions(&env), failing);
+    let why = env.status("shop")["why"].clone();
+    assert!(why.as_str().unwrap().starts_with(FAILURE), "{why}");
+    assert_idle(&env).await;
+    assert_eq!(env.status("shop")["ha"]["epoch"], epoch);
+
+    let restart = json!({"podTemplate": {"annotations": {RESTARTED_AT: "now"}}});
+    update_spec(&env, &restart);
+    env.wait_until("three restarts", 3 * WAIT_TIMEOUT, |env| {
+        deleted_instances(env).len() == 3 && env.is_healthy("shop") && conditions(env) == failing
+    })
+    .await;
+    report(&env, None).await;
+    assert_eq!(
+        conditions(&env),
+        json!([["True", "Serving"], ["True", "LoginSucceeded"]])
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn old_agents_leave_logins_unchecked_and_cause_warnings() {
+    let env = TestEnv::new(83, &[("shop", 1)]);
+    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    report(&env, Some(|state| state.application = None)).await;
+    assert_eq!(
+        conditions(&env),
+        json!([["True", "Serving"], ["Unknown", "AgentOutdated"]])
+    );
+    assert_eq!(env.status("shop")["warnings"], Value::Null);
+
+    let spec = json!({
+        "config": {"default-password-lifetime": 90}, "password": {"gracePeriod": "1h"},
+    });
+    update_spec(&env, &spec);
+    env.wait_until("both warnings", WAIT_TIMEOUT, |env| {
+        warning_messages(env, "AppPasswordMayExpire").contains("90 days")
+            && warning_messages(env, "GracePeriodNeedsRestart").contains("katazuke restart shop")
+    })
+    .await;
+    report(&env, None).await;
+    assert_eq!(env.status("shop")["warnings"], Value::Null);
+}
