@@ -60,6 +60,19 @@ groups:
         space it names.
       runbook: docs/runbooks/KatazukeWritesUnavailable.md
 
+  - alert: KatazukeLoginsFailing
+    expr: katazuke:cluster_condition_false{condition="LoginsSucceed"}
+    for: 2m
+    labels:
+      severity: critical
+    annotations:
+      summary: >-
+        The application cannot start new sessions on MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }}
+      description: >-
+        The primary accepts writes, but new sessions of the application account fail. The condition
+        LoginsSucceed has MySQL's error and the likely setting or limit.
+      runbook: docs/runbooks/KatazukeLoginsFailing.md
+
   - alert: KatazukeDecisionNeeded
     expr: |
       katazuke:cluster_condition_false{condition="Available"}

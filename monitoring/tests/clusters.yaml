@@ -148,6 +148,20 @@ tests:
     exp_samples: [{labels: '{alertname="KatazukeClusterUnhealthy",namespace="db",cluster="replica-gone"}', value: 1}]
   - {expr: *firing, eval_time: 66m}
 
+- name: failing logins page, unless they are brief or unchecked
+  interval: 1m
+  input_series:
+  - {series: 'katazuke_cluster_condition{namespace="db",cluster="shop",condition="LoginsSucceed",status="False"}', values: '1x4 0x5'}
+  - {series: 'katazuke_cluster_condition{namespace="db",cluster="burst",condition="LoginsSucceed",status="False"}', values: '0 1 0x8'}
+  - {series: 'katazuke_cluster_condition{namespace="db",cluster="old",condition="LoginsSucceed",status="Unknown"}', values: '1x10'}
+  - {series: 'katazuke_leading', values: '1x10'}
+  promql_expr_test:
+  - {expr: *firing, eval_time: 1m}
+  - expr: *firing
+    eval_time: 3m
+    exp_samples: [{labels: '{alertname="KatazukeLoginsFailing",namespace="db",cluster="shop"}', value: 1}]
+  - {expr: *firing, eval_time: 6m}
+
 - name: a lasting difference warns, and so does a missing proof unless comparisons are off
   interval: 1m
   input_series:

@@ -10,7 +10,7 @@ use crate::test_bed;
 
 /// Alerts that cannot be triggered quickly on a real cluster. `monitoring.rs` tests them with
 /// simulated metrics.
-pub const SIMULATED_ALERTS: [&str; 16] = [
+pub const SIMULATED_ALERTS: [&str; 17] = [
     "KatazukeApiRefuses",
     "KatazukeArchiveGap",
     "KatazukeArchivingStalled",
@@ -22,6 +22,7 @@ pub const SIMULATED_ALERTS: [&str; 16] = [
     "KatazukeGameDaysNotRun",
     "KatazukeInstancesDiffer",
     "KatazukeInstancesNotCompared",
+    "KatazukeLoginsFailing",
     "KatazukePanicked",
     "KatazukePredecessorNotRestored",
     "KatazukeProxySessionsClosed",

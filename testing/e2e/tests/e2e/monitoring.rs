@@ -14,12 +14,13 @@ use testbed::prometheus::{
 
 const OPERATOR: &str = include_str!("exposition/operator.txt");
 const FAILING_BACKUPS: &str = include_str!("exposition/failing-backups.txt");
+const FAILING_LOGINS: &str = include_str!("exposition/failing-logins.txt");
 const UNEQUAL: &str = include_str!("exposition/unequal-instances.txt");
 const AGENT: &str = include_str!("exposition/agent.txt");
 const PROXY: &str = include_str!("exposition/proxy.txt");
 /// Prometheus looks for new targets every five seconds.
 const SECONDS_MAX: u64 = 60;
-const EXPECTED_ALERTS: [&str; 16] = [
+const EXPECTED_ALERTS: [&str; 17] = [
     "KatazukeApiRefuses",
     "KatazukeArchiveGap db/shop",
     "KatazukeArchivingStalled db/shop",
@@ -31,6 +32,7 @@ const EXPECTED_ALERTS: [&str; 16] = [
     "KatazukeGameDaysNotRun",
     "KatazukeInstancesDiffer db/shop",
     "KatazukeInstancesNotCompared db/late",
+    "KatazukeLoginsFailing db/shop",
     "KatazukePanicked",
     "KatazukePredecessorNotRestored db/shop",
     "KatazukeProxySessionsClosed db/shop",
@@ -146,6 +148,7 @@ fn prometheus_serves_dashboard_and_fires_simulated_alerts() {
             failed,
             missed,
             FAILING_BACKUPS,
+            FAILING_LOGINS,
             UNEQUAL,
         ]
         .concat(),
