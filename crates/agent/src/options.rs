@@ -7,6 +7,8 @@ use clap::Args;
 use mysql_async::{ClientIdentity, SslOpts};
 use wire::layout;
 
+use crate::util::cgroup;
+
 /// mysqld's socket, in the run directory.
 pub(crate) const SOCKET_FILE: &str = "mysqld.sock";
 /// Holds the administrator password generated at the last start of mysqld.
@@ -94,6 +96,21 @@ impl Options {
         // The cap keeps deadlines representable.
         let seconds = self.shutdown_timeout_seconds.min(u32::MAX.into());
         Duration::from_secs(seconds) + SHUTDOWN_PREPARATION
+    }
+
+    /// The container's memory limit, if a LimitRange, an autoscaler or a resize has made it differ
+    /// from the spec. The kernel rounds a limit down to whole pages, which is no difference.
+    pub(crate) fn changed_memory_limit_bytes(&self) -> Option<u64> {
+        cgroup::memory_limit_bytes(&self.cgroup_dir).filter(|limit| {
+            self.memory_bytes
+                .is_none_or(|spec| spec.abs_diff(*limit) >= 1 << 20)
+        })
+    }
+
+    /// The memory that sizes mysqld's buffers: the lower of the spec and the container's limit.
+    pub(crate) fn usable_memory_bytes(&self) -> Option<u64> {
+        let amounts = [self.memory_bytes, self.changed_memory_limit_bytes()];
+        amounts.into_iter().flatten().min()
     }
 
     /// TLS options for connecting to MySQL with this instance's certificate.

@@ -5,6 +5,7 @@ pub(crate) mod comparison;
 pub(crate) mod fsync_latency;
 pub(crate) mod housekeeping;
 pub(crate) mod maintenance;
+pub(crate) mod memory_limit;
 pub(crate) mod memory_tables;
 pub(crate) mod peer_client;
 mod poller;

@@ -15,6 +15,8 @@ const GIB: u64 = 1 << 30;
 const BASE_MEMORY_BYTES: u64 = 512 * MIB;
 /// MySQL's default for both the buffer pool and its chunks.
 const CHUNK_BYTES: u64 = 128 * MIB;
+/// The least memory in which the default sizes fit under load.
+pub(crate) const MEMORY_BYTES_MIN: u64 = 768 * MIB;
 /// MySQL's defaults for `max_connections` and `table_open_cache`.
 const CONNECTIONS_MIN: u64 = 151;
 const OPEN_TABLES_MIN: u64 = 4000;
@@ -37,12 +39,9 @@ pub(crate) fn derive(options: &Options, file: &OptionFile) -> Vec<Setting> {
     let is_volume_known = disk.total_bytes > 0;
     // A larger redo log must not fill a volume that is already nearly full.
     let redo_max = (disk.total_bytes / 20).min(redo_log_bytes(options) + disk.free_bytes / 4);
-    let mut sizes = sizes(
-        options.memory_bytes,
-        is_volume_known.then_some(redo_max),
-        file,
-    );
-    if let Some(memory) = options.memory_bytes
+    let memory = options.usable_memory_bytes();
+    let mut sizes = sizes(memory, is_volume_known.then_some(redo_max), file);
+    if let Some(memory) = memory
         && let Ok((_, files_max)) = getrlimit(Resource::RLIMIT_NOFILE)
     {
         sizes.extend(capacities(memory, files_max, file));

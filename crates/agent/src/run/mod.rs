@@ -28,6 +28,7 @@ use crate::jobs::housekeeping::{
     checkpoint_binlog_scans, refresh_archives_and_certificates, rescan_unreadable_volume,
     spawn_disk_monitor,
 };
+use crate::jobs::memory_limit::monitor_memory_limit;
 use crate::jobs::memory_tables::monitor_memory_tables;
 use crate::jobs::purge::monitor_log_space;
 use crate::jobs::row_mismatch::monitor_applier_errors;
@@ -96,6 +97,7 @@ pub(crate) async fn run(options: Options, level: logs::LogLevelHandle) -> Result
     tokio::spawn(monitor_applier_errors(Arc::clone(&agent)));
     tokio::spawn(monitor_stored_programs(Arc::clone(&agent)));
     tokio::spawn(monitor_memory_tables(Arc::clone(&agent)));
+    tokio::spawn(monitor_memory_limit(Arc::clone(&agent)));
     let serving = serve(&agent, api_listener, probes);
     tokio::pin!(serving);
     tokio::select! {

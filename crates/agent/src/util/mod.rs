@@ -1,5 +1,6 @@
 //! Small helpers that every layer may use.
 
+pub(crate) mod cgroup;
 pub(crate) mod schedule;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -264,10 +264,7 @@ async fn sizes_follow_memory_and_oom_kill_is_named() {
     fs::write(&events, "oom 5\noom_kill 2\n").unwrap();
     mount(instance, "innodb_redo_log_capacity=40M");
     instance.kill_agent();
-    instance.arguments = vec![
-        "--memory-bytes=4294967296".to_owned(),
-        format!("--cgroup-dir={}", instance.directory.display()),
-    ];
+    instance.arguments = vec!["--memory-bytes=4294967296".to_owned()];
     instance.start();
     instance
         .wait_for_state("data", |state| {
@@ -285,6 +282,42 @@ async fn sizes_follow_memory_and_oom_kill_is_named() {
     fs::write(&events, "oom 6\noom_kill 3\n").unwrap();
     cluster.kill_mysqld(0).await;
     assert_eq!(reasons(&cluster.boot(0).await), ["MysqldOutOfMemory"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sizes_follow_a_lower_cgroup_limit_and_a_difference_is_reported() {
+    let mut cluster = start_with("").await;
+    let v1 = cluster.instances[0].path("memory/memory.limit_in_bytes");
+    let v2 = cluster.instances[0].path("memory.max");
+    fs::create_dir(v1.parent().unwrap()).unwrap();
+    // A LimitRange supplies the limit.
+    fs::write(&v1, "536870912\n").unwrap();
+    wait_for_warnings(&cluster.instances[0], &["MemoryLimitTooLow"]).await;
+    fs::write(&v1, "9223372036854771712\n").unwrap();
+    wait_for_warnings(&cluster.instances[0], &[]).await;
+
+    // An autoscaler lowers the limit.
+    fs::write(&v2, "1073741824\n").unwrap();
+    cluster.kill_mysqld(0).await;
+    cluster.instances[0].kill_agent();
+    cluster.instances[0].arguments = vec!["--memory-bytes=4000000000".to_owned()];
+    cluster.instances[0].start();
+    let instance = &cluster.instances[0];
+    let has_data = |state: &AgentState| matches!(state.volume, wire::VolumeState::Data { .. });
+    instance.wait_for_state("data", has_data).await;
+    cluster.boot(0).await;
+    let sizes = "@@innodb_buffer_pool_size >> 20, @@temptable_max_ram >> 20";
+    assert_eq!(select(instance, sizes).await, "256|64");
+    let message = wait_for_warnings(instance, &["MemoryLimitBelowSpec"]).await;
+    assert!(
+        message.contains("is 1.0 GiB, less than the 3.7 GiB"),
+        "{message}"
+    );
+    fs::write(&v2, "8589934592\n").unwrap();
+    wait_for_warnings(instance, &["MemoryLimitNotInSpec"]).await;
+    // The spec's limit, rounded down to whole pages.
+    fs::write(&v2, "3999997952\n").unwrap();
+    wait_for_warnings(instance, &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -240,6 +240,7 @@ fn warning_advice(warning: &ClusterWarning) -> Advice {
         }
         "AgentOutdated"
         | "InstancesShareZone"
+        | "MemoryLimitNotInSpec"
         | "ProxyUpdatePending"
         | "RestoreStillSet"
         | "SettingsAdjusted"

@@ -1,5 +1,5 @@
-//! Warns about buffers that do not fit into the memory limit. They are not rejected, because mysqld
-//! runs until they fill up.
+//! Warns about a memory limit that is too low for mysqld and its buffers. It is not rejected, because
+//! mysqld runs until they fill up.
 
 use crate::quantity;
 use api::{ClusterWarning, ContainerResources};
@@ -8,14 +8,14 @@ use std::collections::BTreeMap;
 use wire::variables::parse_size;
 
 const MIB: i128 = 1 << 20;
-/// A low estimate of what mysqld and the agent need in addition to the buffers.
-const OVERHEAD_MIB: i128 = 256;
+/// What mysqld and the agent need in addition to the buffers. A single loading session takes them
+/// to over 500 MiB.
+const OVERHEAD_MIB: i128 = 640;
+/// The smallest buffer pool that the agent chooses.
+const DEFAULT_POOL_MIB: i128 = 128;
+const BUFFER_POOL: &str = "innodb_buffer_pool_size";
 /// Session buffers are left out, because their total depends on the workload.
-const GLOBAL_BUFFERS: [&str; 3] = [
-    "innodb_buffer_pool_size",
-    "innodb_log_buffer_size",
-    "temptable_max_ram",
-];
+const GLOBAL_BUFFERS: [&str; 3] = [BUFFER_POOL, "innodb_log_buffer_size", "temptable_max_ram"];
 
 pub(super) fn warning(
     settings: &BTreeMap<String, String>,
@@ -23,14 +23,22 @@ pub(super) fn warning(
 ) -> Option<ClusterWarning> {
     let limit = resources.limits.get("memory")?;
     let limit_bytes = quantity::to_nano_units(limit)? / 1_000_000_000;
-    let buffers: BTreeMap<String, i128> = settings
+    let mut buffers: BTreeMap<String, i128> = settings
         .iter()
         .filter_map(|(key, value)| Some((option_name(key), parse_size(value)?.into())))
         .filter(|(name, _)| GLOBAL_BUFFERS.contains(&name.as_str()))
         .collect();
+    let action = if buffers.is_empty() {
+        "Increase"
+    } else {
+        "Reduce the buffer sizes in spec.config, or increase"
+    };
+    buffers
+        .entry(BUFFER_POOL.to_owned())
+        .or_insert(DEFAULT_POOL_MIB * MIB);
     let needed = buffers.values().sum::<i128>() + OVERHEAD_MIB * MIB;
     // A limit of zero means no limit.
-    if buffers.is_empty() || limit_bytes == 0 || needed <= limit_bytes {
+    if limit_bytes == 0 || needed <= limit_bytes {
         return None;
     }
     let sizes = buffers
@@ -40,10 +48,11 @@ pub(super) fn warning(
         reason: "MemoryLimitTooLow".to_owned(),
         message: format!(
             "The memory limit of {} is too low for {} plus at least {OVERHEAD_MIB} MiB for the \
-             server. mysqld can be OOM-killed under load. Reduce or remove these settings, or \
-             increase spec.resources.limits.memory.",
+             server. mysqld can be OOM-killed under load. {action} spec.resources.limits.memory to \
+             at least {}Mi.",
             limit.0,
-            sizes.collect::<Vec<_>>().join(", ")
+            sizes.collect::<Vec<_>>().join(", "),
+            (needed + MIB - 1) / MIB
         ),
         instances: Vec::new(),
     })

@@ -287,19 +287,28 @@ fn plugins_and_components_become_one_option_each() {
 fn buffers_above_the_memory_limit_cause_a_warning() {
     let pool = "innodb-buffer-pool-size = 1G";
     let warning = "The memory limit of 420Mi is too low for innodb_buffer_pool_size (1024 MiB) \
-        plus at least 256 MiB for the server";
+        plus at least 640 MiB for the server";
     assert_eq!(
         resolve("resources: {limits: {memory: 420Mi}}", pool),
         [pool, warning]
     );
     assert_eq!(
-        resolve("resources: {limits: {memory: 1280Mi}}", pool),
+        resolve("resources: {limits: {memory: 1664Mi}}", pool),
         [pool]
     );
     assert_eq!(
         resolve("resources: {requests: {memory: 420Mi}}", pool),
         [pool]
     );
+}
+
+#[test]
+fn a_memory_limit_too_low_for_the_default_buffers_causes_a_warning() {
+    let limit = |size: &str| format!("resources: {{limits: {{memory: {size}}}}}");
+    let warning = "The memory limit of 512Mi is too low for innodb_buffer_pool_size (128 MiB) \
+        plus at least 640 MiB for the server";
+    assert_eq!(resolve(&limit("512Mi"), ""), [warning]);
+    assert_eq!(resolve(&limit("768Mi"), ""), [""; 0]);
 }
 
 proptest! {

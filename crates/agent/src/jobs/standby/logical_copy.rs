@@ -64,7 +64,7 @@ pub(super) async fn copy(
 }
 
 fn server_arguments(options: &Options, facts: &SourceFacts, sort_dir: &Path) -> Vec<String> {
-    let memory = options.memory_bytes.unwrap_or(0);
+    let memory = options.usable_memory_bytes().unwrap_or(0);
     let pool_bytes = (memory / 4).max(BUFFER_POOL_BYTES_MIN);
     let mut arguments = vec![
         format!("--innodb-buffer-pool-size={pool_bytes}"),

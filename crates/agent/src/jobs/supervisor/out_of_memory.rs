@@ -1,13 +1,14 @@
 //! Distinguishes an OOM kill of mysqld from other SIGKILLs, using the cgroup's counter. If the
 //! kernel kills the whole container instead, the Pod's status reports it.
 
-use std::{fs, time::Duration};
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
 use crate::mysqld::child::ChildExitStatus;
 use crate::options::Options;
 use crate::state::notices::Notices;
+use crate::util::cgroup;
 
 const WARNING_REASON: &str = "MysqldOutOfMemory";
 /// How long mysqld must run again before the warning ends.
@@ -18,24 +19,10 @@ const WARNING_DURATION: Duration = Duration::from_hours(1);
 pub(crate) struct OomKillCount(Option<u64>);
 
 impl OomKillCount {
-    /// Reads cgroup v2 or v1. Without a cgroup namespace, the container's cgroup is a subdirectory.
     pub(crate) fn read(options: &Options) -> Self {
-        let membership = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-        let versions = [
-            ("0::/", "", "memory.events"),
-            (":memory:/", "memory", "memory.oom_control"),
-        ];
-        Self(versions.into_iter().find_map(|(marker, controller, file)| {
-            let own = membership
-                .lines()
-                .find_map(|line| Some(line.split_once(marker)?.1));
-            let root = options.cgroup_dir.join(controller);
-            let text = fs::read_to_string(root.join(own.unwrap_or_default()).join(file))
-                .or_else(|_| fs::read_to_string(root.join(file)))
-                .ok()?;
-            text.lines()
-                .find_map(|line| line.strip_prefix("oom_kill ")?.parse().ok())
-        }))
+        let files = ["memory.events", "memory.oom_control"];
+        let text = cgroup::read(&options.cgroup_dir, "memory", files);
+        Self(text.and_then(|text| cgroup::counter(&text, "oom_kill")))
     }
 
     /// If the exit was an OOM kill, sets the warning and returns the cause.

@@ -187,6 +187,9 @@ impl Instance {
                 command
             }
         };
+        // Hides the limits of the test machine. The first release lacks the flag.
+        let cgroup = format!("--cgroup-dir={}", self.directory.display());
+        let cgroup = katazuke.is_none().then_some(cgroup);
         command
             .args(katazuke.map(|_| "agent"))
             .args([
@@ -223,6 +226,7 @@ impl Instance {
             .args(["--probe-port", &self.probe_port.to_string()])
             .arg("--mysqld")
             .arg(mysqld)
+            .args(cgroup)
             .args(&self.arguments)
             .envs(self.environment.iter().copied())
             .stdin(Stdio::null())
