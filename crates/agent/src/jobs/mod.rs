@@ -2,6 +2,7 @@
 //! process; the others last as long as the agent.
 
 pub(crate) mod comparison;
+pub(crate) mod cpu_throttling;
 pub(crate) mod fsync_latency;
 pub(crate) mod housekeeping;
 pub(crate) mod maintenance;

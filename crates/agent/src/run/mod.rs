@@ -23,6 +23,7 @@ use crate::api::{self, probes};
 use crate::commands::autonomous;
 use crate::commands::discard::spawn_preinitialization;
 use crate::jobs::comparison;
+use crate::jobs::cpu_throttling::monitor_cpu_throttling;
 use crate::jobs::fsync_latency;
 use crate::jobs::housekeeping::{
     checkpoint_binlog_scans, refresh_archives_and_certificates, rescan_unreadable_volume,
@@ -92,6 +93,7 @@ pub(crate) async fn run(options: Options, level: logs::LogLevelHandle) -> Result
     tokio::spawn(acquire_volume(Arc::clone(&agent)));
     tokio::spawn(refresh_archives_and_certificates(Arc::clone(&agent)));
     spawn_disk_monitor(agent.volume_status.clone());
+    tokio::spawn(monitor_cpu_throttling(Arc::clone(&agent)));
     tokio::spawn(monitor_log_space(Arc::clone(&agent)));
     tokio::spawn(monitor_volume_usage(Arc::clone(&agent)));
     tokio::spawn(monitor_applier_errors(Arc::clone(&agent)));

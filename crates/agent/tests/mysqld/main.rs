@@ -18,6 +18,7 @@ mod client;
 mod comparer;
 mod comparison;
 mod configuration;
+mod cpu_throttling;
 mod durability;
 mod failover;
 mod faults;

@@ -103,15 +103,17 @@ impl<B: Backend> Sampler<'_, B> {
             invocation.context_option(),
             invocation.namespace,
         );
+        let status = resource.status.unwrap_or_default();
         Ok(Snapshot {
             cluster: args.cluster.clone(),
             namespace: invocation.namespace.clone(),
-            primary: resource.status.and_then(|status| status.primary),
+            primary: status.primary,
             instance,
             at: backend.now().strftime("%FT%TZ").to_string(),
             interval_seconds: seconds,
             activity: snapshot::activity(sample::parse(&script, &output), &mysql_command),
             replicas,
+            cpu_throttled: snapshot::cpu_throttled(&status.warnings),
         })
     }
 

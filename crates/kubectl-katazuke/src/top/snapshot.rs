@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use api::ClusterWarning;
 use serde::{Deserialize, Serialize};
 
 use super::locks::{self, ConnectionId, Wait};
@@ -19,6 +20,8 @@ pub(super) struct Snapshot {
     #[serde(flatten)]
     pub(super) activity: Activity,
     pub(super) replicas: Vec<Replica>,
+    /// The instances that their CPU limit slows down, according to the status.
+    pub(super) cpu_throttled: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -136,6 +139,11 @@ pub(super) struct Replica {
     pub(super) lag_seconds: Option<u64>,
     /// Why the lag is unknown.
     pub(super) error: Option<String>,
+}
+
+pub(super) fn cpu_throttled(warnings: &[ClusterWarning]) -> Vec<String> {
+    let throttled = warnings.iter().filter(|it| it.reason == "CpuThrottled");
+    throttled.flat_map(|it| it.instances.clone()).collect()
 }
 
 /// `mysql_command` opens an administrator's session on the sampled instance.

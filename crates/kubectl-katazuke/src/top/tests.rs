@@ -43,6 +43,7 @@ fn snapshot_of(results: &Value, failed: Option<&str>) -> Snapshot {
         interval_seconds: 2,
         activity: snapshot::activity(sample::parse(&script, &output), mysql),
         replicas: Vec::new(),
+        cpu_throttled: Vec::new(),
     }
 }
 
@@ -118,6 +119,20 @@ ID  AGE    USER  LOCKED  CHANGED  STATEMENT
         json["statements"]["rows"][0]["statement"],
         "SELECT ` [2J  `"
     );
+}
+
+#[test]
+fn names_the_instances_whose_cpu_is_throttled() {
+    let warnings = json!([
+        {"reason": "CpuThrottled", "message": "", "instances": ["shop-0", "shop-2"]},
+        {"reason": "MemoryTables", "message": "", "instances": ["shop-1"]},
+    ]);
+    let warnings: Vec<_> = serde_json::from_value(warnings).unwrap();
+    let mut snapshot = snapshot_of(&json!({}), None);
+    snapshot.cpu_throttled = snapshot::cpu_throttled(&warnings);
+    let expected = "CPU throttled in the last minutes: shop-0, shop-2. That slows all statements. \
+        Raise spec.resources.limits.cpu, or reduce the load.";
+    assert_eq!(view::plain_text(&snapshot).lines().nth(2), Some(expected));
 }
 
 #[test]

@@ -36,6 +36,7 @@ pub(super) fn lines(snapshot: &Snapshot, rows_max: usize) -> Vec<Line> {
         interval_seconds,
         activity,
         replicas,
+        cpu_throttled,
     } = snapshot;
     let role = if primary.as_ref() == Some(instance) {
         "primary"
@@ -62,6 +63,14 @@ pub(super) fn lines(snapshot: &Snapshot, rows_max: usize) -> Vec<Line> {
         if let Some(error) = &replica.error {
             page.push(LineKind::Problem, &format!("{}: {error}", replica.name));
         }
+    }
+    if !cpu_throttled.is_empty() {
+        let problem = format!(
+            "CPU throttled in the last minutes: {}. That slows all statements. Raise \
+             spec.resources.limits.cpu, or reduce the load.",
+            cpu_throttled.join(", ")
+        );
+        page.push(LineKind::Problem, &problem);
     }
 
     page.section(
