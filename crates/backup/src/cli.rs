@@ -202,7 +202,8 @@ pub struct RestoreOptions {
     /// Keep only this database. Repeatable.
     #[arg(long = "database")]
     pub(crate) databases: Vec<String>,
-    /// Restore even if rows may be wrong, because the instances differed at the target.
+    /// Restore even if rows may be wrong, because the instances differed at the target or a clock
+    /// was wrong.
     #[arg(long)]
     pub(crate) accept_inexact: bool,
     /// Do not disable scheduled events.

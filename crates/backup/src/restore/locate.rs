@@ -37,6 +37,8 @@ pub(super) struct RestorePlan {
     pub(super) gtids: GtidSet,
     /// Why the result may have wrong rows.
     pub(super) inexact: Option<String>,
+    /// Why the result may lack transactions from before the target time.
+    pub(super) early_end: Option<String>,
 }
 
 /// Opens the directory of the only cluster that matches `name`. A cluster without a backup cannot
@@ -141,6 +143,7 @@ pub(super) async fn locate(
             inexact: catalog
                 .difference_in_backup(backup)
                 .map(exactness::describe),
+            early_end: None,
         });
     }
     let newest = segments::find_newest(store, catalog.newest_known_segment()).await?;
@@ -180,7 +183,11 @@ pub(super) async fn locate(
             .flat_map(|it| keys_to_restore(it, Some(&segment)));
         identities.require("the restore", others.chain([&segment.keys]))?;
     }
-    let gtids = gtids_at_target(store, &segment, target).await?;
+    let (gtids, next_commit) = gtids_at_target(store, &segment, target).await?;
+    let early_end = match target {
+        Target::Time(_) => describe_early_end(store, &segment, next_commit).await?,
+        Target::Latest | Target::BeforeGtid(_) => None,
+    };
     let time = match target {
         Target::Time(time) => *time,
         Target::Latest | Target::BeforeGtid(_) => segment.complete_until,
@@ -210,8 +217,37 @@ pub(super) async fn locate(
         segments: Some(segments),
         sizes,
         inexact: difference(backup).map(exactness::describe),
+        early_end,
         gtids,
     })
+}
+
+/// A restore to a time ends at the first later time in the archive. If that time is from the future,
+/// any number of wanted transactions can follow it.
+async fn describe_early_end(
+    store: &Store,
+    segment: &SegmentHeader,
+    next_commit: Option<Timestamp>,
+) -> Result<Option<String>, BackupError> {
+    let end = next_commit.unwrap_or(segment.complete_until);
+    let written_at = segments::written_before(store, segment.sequence, end).await?;
+    Ok(written_at.map(|written_at| {
+        format!(
+            "the restore ends in segment {}, which has the time {end:.0} although the store \
+             received it at {written_at}",
+            segment.sequence
+        )
+    }))
+}
+
+pub(super) fn refuse_early_end(cause: &str) -> BackupError {
+    BackupError::Inexact(format!(
+        "the restored data could lack transactions from before the target time, because {cause}. \
+         The clock of a node or of the store was wrong. Find the first unwanted transaction with \
+         backup search, and restore with --before-gtid (spec.restore.beforeGtid). To accept the \
+         earlier end instead, annotate the new MySQLCluster with {ACCEPT_INEXACT_RESTORE}=true, or \
+         restore with --accept-inexact"
+    ))
 }
 
 pub(super) async fn refuse_inexact(
@@ -343,13 +379,14 @@ async fn bisect(
     }
 }
 
+/// Also returns the commit time of the transaction that follows them, if the segment has it.
 async fn gtids_at_target(
     store: &Store,
     header: &SegmentHeader,
     target: &Target,
-) -> Result<GtidSet, BackupError> {
+) -> Result<(GtidSet, Option<Timestamp>), BackupError> {
     if header.body.is_none() || *target == Target::Latest {
-        return Ok(header.after());
+        return Ok((header.after(), None));
     }
     let content = Segment::read(store, header.sequence)
         .await?
@@ -359,14 +396,14 @@ async fn gtids_at_target(
     let operation = format!("read segment {}", segment_key(header.sequence));
     pieces::decompress(content, &operation, move |input| {
         let mut reader = LogReader::open(input)?;
-        while let Some(next) = reader
-            .next_transaction()?
-            .filter(|it| !target.stops_before(it))
-        {
+        while let Some(next) = reader.next_transaction()? {
+            if target.stops_before(&next) {
+                return Ok((gtids, Some(next.committed_at)));
+            }
             reader.copy(&next, &mut io::sink())?;
             gtids.insert(next.gtid);
         }
-        Ok(gtids)
+        Ok((gtids, None))
     })
     .await
 }

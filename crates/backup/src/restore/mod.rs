@@ -59,6 +59,9 @@ pub async fn restore(
     let series = Series::of(&mysqld::version(&options.mysqld).await?);
     let plan = locate::locate(&store, &catalog, options.backup.as_deref(), &target, series).await?;
     plan::check_compatible(&plan.backup, series, &mysqld::read_my_cnf(&options.mysqld)?)?;
+    if let Some(cause) = plan.early_end.as_ref().filter(|_| !options.accept_inexact) {
+        return Err(locate::refuse_early_end(cause));
+    }
     if let Some(cause) = plan.inexact.as_ref().filter(|_| !options.accept_inexact) {
         return Err(locate::refuse_inexact(&store, &catalog, &plan, cause).await);
     }
@@ -141,8 +144,12 @@ fn store_warnings(catalog: &Catalog, plan: &RestorePlan) -> Vec<String> {
         .inexact
         .as_ref()
         .map(|cause| format!("The data may have wrong rows, because {cause}."));
+    let early_end = plan.early_end.as_ref().map(|cause| {
+        format!("Transactions from before the target time may be missing, because {cause}.")
+    });
     inexact
         .into_iter()
+        .chain(early_end)
         .chain(failed)
         .chain(damaged)
         .map(|it| shorten(&it, TEXT_BYTES_MAX))

@@ -26,7 +26,7 @@ use crate::{
         locate::{narrow, open_source},
         plan::Target,
     },
-    segments::{self, Prefetcher, SegmentSizes},
+    segments::{self, CLOCK_SKEW, Prefetcher, SegmentSizes},
     store::{Store, pieces},
 };
 pub use command::SearchOptions;
@@ -38,8 +38,6 @@ use matches::Matches;
 const PREFETCH_BYTES: u64 = 12 << 20;
 /// A segment can hold a transaction that was committed this long after its `complete_until`.
 const TIME_RESOLUTION: SignedDuration = SignedDuration::from_micros(1);
-/// Commit times go back if a new primary's clock is behind, so the search reads a little further.
-const CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(1);
 
 pub async fn search(options: &SearchOptions, progress: &Progress) -> Result<Report, BackupError> {
     let period = options.filter.period(Timestamp::now());
@@ -135,12 +133,23 @@ impl SegmentRange {
     ) -> Result<Self, BackupError> {
         let since = *period.start() - TIME_RESOLUTION;
         let sizes = segments::list(store, list_start(store, catalog, since).await).await?;
+        // Commit times go back if a new primary's clock is behind, so the search reads further.
         let targets = [since, *period.end() + CLOCK_SKEW].map(Target::Time);
-        let (start, end, latest) = tokio::try_join!(
+        let (start, mut end, latest) = tokio::try_join!(
             narrow(store, &sizes, &targets[0]),
             narrow(store, &sizes, &targets[1]),
             narrow(store, &sizes, &Target::Latest),
         )?;
+        // After a time from the future, any later segment can have transactions of the period. An
+        // unreadable segment is reported when it is searched.
+        if let Some(found) = &end.found
+            && !matches!(
+                segments::written_before(store, found.sequence, found.complete_until).await,
+                Ok(None)
+            )
+        {
+            (end.found, end.before) = (None, latest.before.clone());
+        }
         let known = catalog.newest_known_segment();
         let oldest = sizes.keys().next().copied().or(known);
         let newest = sizes.keys().next_back().copied().max(known);

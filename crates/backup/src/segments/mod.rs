@@ -5,7 +5,7 @@ mod prefetch;
 
 use std::collections::BTreeMap;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use crate::{
     BackupError,
@@ -16,6 +16,9 @@ pub(crate) use prefetch::Prefetcher;
 
 /// Fits in the response to one list request.
 const PAGE_SEGMENTS: u64 = 1000;
+
+/// How much the clocks of the nodes and the store may differ.
+pub(crate) const CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(1);
 
 /// The stored size of each segment, by its number.
 pub(crate) type SegmentSizes = BTreeMap<u64, u64>;
@@ -84,6 +87,18 @@ pub(crate) async fn is_present(store: &Store, sequence: u64) -> Result<bool, Bac
         Err(_) if store.is_waiting_enabled() => store.exists(&key).await,
         answer => answer,
     }
+}
+
+/// Returns when the store received a segment, if that was before `time`, which the segment records.
+/// A clock was wrong then. Later segments can have earlier commit times, although their headers do
+/// not show it, because `complete_until` never decreases.
+pub(crate) async fn written_before(
+    store: &Store,
+    sequence: u64,
+    time: Timestamp,
+) -> Result<Option<Timestamp>, BackupError> {
+    let written_at = store.written_at(&segment_key(sequence)).await?;
+    Ok(written_at.filter(|it| time.duration_since(*it) > CLOCK_SKEW))
 }
 
 async fn for_each(

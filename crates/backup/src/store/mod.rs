@@ -210,6 +210,15 @@ impl Store {
         }
     }
 
+    /// When the store received an object, by its own clock.
+    pub(crate) async fn written_at(&self, key: &str) -> Result<Option<Timestamp>, BackupError> {
+        let path = &self.path(key);
+        let head = self.request(Operation::Read, key, |client| async move {
+            client.head(path).await
+        });
+        Ok(Timestamp::from_second(head.await?.last_modified.timestamp()).ok())
+    }
+
     /// Whether the store still holds a version of a deleted object. Some services assign version
     /// IDs without keeping versions. Unknown counts as kept only if access is denied, because
     /// reading a version needs a permission of its own.

@@ -9,7 +9,7 @@ use mysql_async::Row;
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
-use super::{archive, select, start_archiving};
+use super::{archive, assert_contains, insert, restored_rows, select, start_archiving};
 use crate::no_op_transactions::run_as_admin;
 use crate::tier::backup::{Backups, parse};
 use crate::tier::writers::{start_writers, wait_for_writes};
@@ -204,4 +204,36 @@ async fn restoring_before_a_found_delete_or_drop_returns_every_row() {
         let (restored, _) = backups.restore(&[&format!("--before-gtid={gtid}")]).await;
         assert_eq!(orders(&restored).await, rows);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_commit_stamped_in_the_future_ends_no_restore_or_search_silently() {
+    let (cluster, backups, archiver) = start_archiving(1).await;
+    backups.create(&cluster, &[0], &["--name=base"]).await;
+    let tomorrow = Timestamp::now() + jiff::SignedDuration::from_hours(24);
+    let stamped = format!(
+        "SET original_commit_timestamp={}; INSERT INTO shop.w VALUES (1)",
+        tomorrow.as_microsecond()
+    );
+    run_as_admin(&cluster, 0, &stamped).await;
+    archiver.wait_for_round().await;
+    insert(&cluster, 0, 2).await;
+    let target = Timestamp::now();
+    insert(&cluster, 0, 3).await;
+    archiver.wait_for_round().await;
+    archiver.stop().await;
+    drop(cluster);
+
+    let time = format!("--time={target}");
+    let refusal = backups.failed_restore(&[&time]).await;
+    let cause = format!("has the time {tomorrow:.0} although");
+    assert_contains(&refusal, &["RestoreInexact", &cause, "--before-gtid"]);
+    let (_, summary) = backups.restore(&[&time, "--accept-inexact"]).await;
+    assert_eq!(summary.replayed_transactions, 0);
+    assert_contains(&summary.warnings.join(" "), &["may be missing", &cause]);
+
+    let report = search(&backups, &[&format!("--since={target}"), "--table=shop.w"]).await;
+    let gtid = report["restoreBeforeGtid"].as_str().unwrap();
+    let before = format!("--before-gtid={gtid}");
+    assert_eq!(restored_rows(&backups, &[&before]).await, [1, 2]);
 }
