@@ -76,7 +76,7 @@ impl Privileges {
     }
 
     /// Adds a line of `SHOW GRANTS`. All names in it are quoted, so none can be taken for a keyword.
-    fn add_line(&mut self, line: &[u8]) -> Option<()> {
+    pub(super) fn add_line(&mut self, line: &[u8]) -> Option<()> {
         let tokens = dump::tokenize(line, "").into_iter();
         let tokens: Vec<&str> = tokens
             .map(|it| str::from_utf8(it).ok())
@@ -114,7 +114,7 @@ impl Privileges {
     }
 
     /// Lists the privileges that `other` lacks, with their `ON` clauses.
-    fn missing_from(&self, other: &Self) -> Vec<String> {
+    pub(super) fn missing_from(&self, other: &Self) -> Vec<String> {
         let none = BTreeSet::new();
         let lists = self.0.iter().filter_map(|(clause, privileges)| {
             let missing: Vec<&str> = privileges

@@ -78,7 +78,7 @@ fn start_application(source: &StandaloneServer, standby: &ClusterFixture) -> Wri
          INSERT INTO app.ticks VALUES (1, 'é''𠀋', X'00FF5C');
          CREATE DEFINER=legacy VIEW app.names AS SELECT name FROM app.ticks WHERE id=1;
          CREATE TABLE app.runs (id SERIAL, server CHAR(36));
-         CREATE EVENT app.tick ON SCHEDULE EVERY 1 SECOND
+         CREATE DEFINER=legacy EVENT app.tick ON SCHEDULE EVERY 1 SECOND
              DO INSERT INTO app.runs (server) VALUES (@@server_uuid)",
     );
     let arguments = RunArguments {

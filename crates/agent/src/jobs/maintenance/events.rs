@@ -12,12 +12,12 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{CHECK_INTERVAL, IDLE_DELAY, RETRY_INTERVAL};
 use crate::error::CommandError;
-use crate::mysqld::credentials::Credentials;
 use crate::operations::is_serving_writes;
 use crate::sql::definition_changes::DefinitionChanges;
 use crate::sql::quote;
 use crate::sql::session::{SESSION_SETTINGS, Session, SqlError, column_text};
 use crate::sql::stored_programs::Statements;
+use crate::sql_objects::event_privileges::could_impersonate_definer;
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 use crate::util::schedule::sleep_aligned;
@@ -209,7 +209,7 @@ impl Monitor<'_> {
         let message = list_names(&survey.manual).map(|names| {
             format!(
                 "Scheduled events do not run because their status on the former primary is \
-                 unknown, or the application account can alter them but is not their definer: \
+                 unknown, or an account that lacks privileges of their definer can alter them: \
                  {names}. Run ALTER EVENT … ENABLE or DISABLE as each event's definer."
             )
         });
@@ -233,10 +233,8 @@ impl Monitor<'_> {
             let Some(row) = reconciler.read_if_unchanged(event, *status).await? else {
                 continue;
             };
-            if reconciler
-                .app_could_impersonate_definer(event, &row)
-                .await?
-            {
+            let definer = column_text(&row, "definer").unwrap_or_default();
+            if could_impersonate_definer(&mut reconciler.session, &event.schema, &definer).await? {
                 survey.manual.push(event.qualified());
                 continue;
             }
@@ -340,26 +338,6 @@ impl<'a> EventReconciler<'a> {
             parse_origin(row) == Origin::Replicated
                 && parse_status(row).is_some_and(|(_, live)| live == status)
         }))
-    }
-
-    /// The application could replace the body of such an event just before `ALTER DEFINER`, and
-    /// that body would then run with the definer's privileges.
-    async fn app_could_impersonate_definer(
-        &mut self,
-        event: &EventName,
-        row: &Row,
-    ) -> Result<bool, CommandError> {
-        let user = Credentials::read(&self.agent.options.app_dir)?.user;
-        if column_text(row, "definer") == Some(format!("{user}@%")) {
-            return Ok(false);
-        }
-        let user = quote::literal(&user);
-        let schema = quote::literal(&event.schema);
-        let query = format!(
-            "SELECT 1 FROM mysql.db WHERE user={user} AND host='%' AND event_priv='Y' \
-             AND ({schema} = db OR {schema} LIKE db ESCAPE X'5C')"
-        );
-        Ok(!self.session.query_without_timeout(&query).await?.is_empty())
     }
 
     async fn read_records(&mut self) -> Result<BTreeMap<EventName, Status>, CommandError> {

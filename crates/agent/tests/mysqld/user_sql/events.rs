@@ -76,6 +76,41 @@ async fn admin_event_that_the_application_can_alter_stays_disabled() {
     wait_for_rows(&mut admin(&cluster, 1).await, enabled, &["cleanup"]).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_event_stays_disabled_if_any_account_could_gain_privileges_through_it() {
+    let cluster = Cluster::start_writable(2).await;
+    let mut session = admin(&cluster, 0).await;
+    let accounts = "CREATE USER tenant@'10.%', member, owner, peer, copier; \
+         CREATE ROLE inner_role, outer_role, owner_role; \
+         GRANT EVENT ON `dir%`.* TO tenant@'10.%'; \
+         GRANT EVENT ON by_role.* TO inner_role; GRANT inner_role TO outer_role; \
+         GRANT outer_role TO member; \
+         GRANT ALL ON shared.* TO owner_role, peer; GRANT owner_role TO owner; \
+         SET DEFAULT ROLE ALL TO owner; GRANT EVENT, REPLICATION SLAVE ON *.* TO copier; \
+         CREATE DATABASE shared; CREATE TABLE shared.runs (server CHAR(36) PRIMARY KEY); \
+         CREATE DEFINER=owner EVENT shared.e ON SCHEDULE EVERY 1 SECOND \
+         DO INSERT IGNORE INTO shared.runs VALUES (@@server_uuid)";
+    run(&mut session, accounts).await;
+    for name in ["by_role", "direct", "ops"] {
+        let event = format!(
+            "CREATE DATABASE {name}; CREATE EVENT {name}.e ON SCHEDULE EVERY 1 DAY DO DO 1"
+        );
+        run(&mut session, &event).await;
+    }
+    let recorded = "SELECT COUNT(*) FROM mysql.katazuke_events";
+    wait_for_rows(&mut session, recorded, &["4"]).await;
+
+    switch_over(&cluster, 0, 1).await;
+    let warning = wait_for_warning(&cluster, 1, "ScheduledEventsNotEnabled").await;
+    assert!(warning.contains(": by_role.e, direct.e. "), "{warning}");
+    let mut session = admin(&cluster, 1).await;
+    let enabled =
+        "SELECT event_schema FROM information_schema.events WHERE status='ENABLED' ORDER BY 1";
+    wait_for_rows(&mut session, enabled, &["ops", "shared"]).await;
+    let has_run = "SELECT COUNT(*) FROM shared.runs WHERE server=@@server_uuid";
+    wait_for_rows(&mut session, has_run, &["1"]).await;
+}
+
 /// Account changes briefly disable `super_read_only`.
 #[tokio::test(flavor = "multi_thread")]
 async fn events_do_not_run_on_a_read_only_instance() {
