@@ -68,11 +68,12 @@ impl Program {
                  FROM information_schema.triggers \
                  WHERE event_object_catalog='def' AND event_object_schema={database}"
             ),
-            // Times are shown in the event's zone, and SYSTEM can differ between the servers.
+            // Times are shown in the event's zone. SYSTEM and the rules of a named zone can differ
+            // between the servers, so only an offset makes them comparable.
             Self::Event => format!(
                 "SELECT 'event', event_name, event_definition, sql_mode, definer, time_zone, \
-                 IF(time_zone='SYSTEM', NULL, execute_at), interval_value, interval_field, \
-                 IF(time_zone='SYSTEM', NULL, starts), IF(time_zone='SYSTEM', NULL, ends), \
+                 IF(time_zone LIKE '%:%', execute_at, NULL), interval_value, interval_field, \
+                 IF(time_zone LIKE '%:%', starts, NULL), IF(time_zone LIKE '%:%', ends, NULL), \
                  on_completion \
                  FROM information_schema.events \
                  WHERE event_catalog='def' AND event_schema={database} AND {events}"

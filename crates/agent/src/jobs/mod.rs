@@ -17,5 +17,6 @@ pub(crate) mod standby;
 pub(crate) mod stored_programs;
 pub(crate) mod supervisor;
 mod system_tables;
+mod time_zones;
 mod tls_reload;
 pub(crate) mod volume_usage;

@@ -1,14 +1,9 @@
 //! Loads the time zone tables and installs components during startup. Each instance does this for
 //! itself without binary logging, so no GTIDs result. A failure causes only a warning.
 
-use std::{fs, process::Command, time::Duration};
+use server::{option_file::OptionFile, time_zones::LOADED_QUERY};
 
-use server::{
-    option_file::OptionFile,
-    time_zones::{self, CONVERTER, ZONEINFO_DIR},
-};
-use tokio::time::timeout;
-
+use super::time_zones::{Failure, Rules};
 use crate::error::{CommandError, failed_to};
 use crate::mysqld::child::ProcessManager;
 use crate::mysqld::config_validation::{missing_libraries, query_names};
@@ -18,11 +13,18 @@ use crate::sql::quote;
 use crate::sql::session::{Login, Session, SqlError};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
+use crate::util::list_names;
 use crate::volume::disk_space::read_disk_space;
 
-const CONVERTER_TIMEOUT: Duration = Duration::from_secs(20);
 /// Room for the time zone tables and their undo logs.
 const FREE_BYTES_MIN: u64 = 64 << 20;
+/// A checksum of the rules of each time zone that a scheduled event uses.
+const EVENT_ZONES_QUERY: &str = "SELECT CONCAT(name, ' ', \
+     SUM(CRC32(CONCAT_WS(' ', transition_time, `offset`)))) AS name FROM mysql.time_zone_name \
+     JOIN mysql.time_zone_transition USING (time_zone_id) \
+     JOIN mysql.time_zone_transition_type USING (time_zone_id, transition_type_id) \
+     WHERE LOWER(name) IN (SELECT LOWER(time_zone) FROM information_schema.events) \
+     GROUP BY time_zone_name.name";
 
 /// What must be undone after the update, even if an earlier attempt was interrupted.
 #[derive(Debug, Default)]
@@ -42,13 +44,27 @@ impl SystemTables {
         file: &OptionFile,
     ) -> Result<(), SqlError> {
         self.restore_read_only(session).await?;
-        let failure = self
-            .load_time_zones(&agent.options, &agent.children, running, session)
-            .await
-            .err();
-        agent.notices.set_warning("TimeZonesNotLoaded", failure.map(|error| format!(
-            "The time zone tables could not be loaded, so named time zones do not work. Correct \
-             the cause and delete the Pod: {error}")));
+        let (cached, failure) = match self.update_time_zones(agent, running, session).await {
+            Ok(cached) => (cached, None),
+            Err(error) => (Vec::new(), Some(error)),
+        };
+        let message = failure.map(|error| {
+            format!(
+                "The time zone tables could not be loaded, so named time zones do not work or have \
+                 outdated rules. Correct the cause and delete the Pod: {error}"
+            )
+        });
+        agent.notices.set_warning("TimeZonesNotLoaded", message);
+        let message = list_names(&cached).map(|names| {
+            format!(
+                "The image has new rules for time zones that scheduled events use: {names}. mysqld \
+                 read the previous rules when it started, so events and sessions in these zones can \
+                 have wrong local times. Delete the Pod to restart mysqld."
+            )
+        });
+        agent
+            .notices
+            .set_warning("TimeZonesPendingRestart", message);
         let failure = self.update_extensions(session, previous, file).await.err();
         agent.notices.set_warning(
             "ExtensionsNotLoaded",
@@ -83,23 +99,35 @@ impl SystemTables {
         Ok(())
     }
 
-    async fn load_time_zones(
+    /// Returns the changed zones that mysqld has already cached, which it does until it stops. Only
+    /// the event scheduler uses a named zone this early.
+    async fn update_time_zones(
         &mut self,
-        options: &Options,
-        children: &ProcessManager,
+        agent: &Agent,
         running: &RunningMysqld,
         session: &mut Session,
-    ) -> Result<(), Failure> {
-        if !session.query(time_zones::LOADED_QUERY).await?.is_empty() {
-            return Ok(());
+    ) -> Result<Vec<String>, Failure> {
+        let rules = match Rules::read(&agent.options, &agent.children).await {
+            Ok(rules) => rules,
+            Err(error) if session.query(LOADED_QUERY).await?.is_empty() => return Err(error),
+            Err(error) => {
+                tracing::warn!(%error, "failed to read the image's time zones; keeping the loaded ones");
+                return Ok(Vec::new());
+            }
+        };
+        if rules.are_loaded(session).await? {
+            return Ok(Vec::new());
         }
-        if read_disk_space(&options.agent_dir).free_bytes < FREE_BYTES_MIN {
+        if read_disk_space(&agent.options.agent_dir).free_bytes < FREE_BYTES_MIN {
             return Err("the volume has less than 64 MiB free".into());
         }
-        let script = convert_zoneinfo(options, children).await?;
-        let statements = time_zones::statements(&script)?;
+        let before = query_names(session, EVENT_ZONES_QUERY).await?;
         self.allow_writes(session).await?;
-        Ok(insert_time_zones(&running.login, &statements).await?)
+        rules.load(&running.login).await?;
+        let after = query_names(session, EVENT_ZONES_QUERY).await?;
+        let changed = before.iter().filter(|it| !after.contains(it));
+        let names = changed.filter_map(|it| Some(it.rsplit_once(' ')?.0.to_owned()));
+        Ok(names.collect())
     }
 
     /// Components that an administrator installed with SQL are kept. MySQL does not write these
@@ -152,8 +180,6 @@ impl SystemTables {
     }
 }
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
-
 /// Gives a new temporary server the time zones and components of an instance. A failure is only
 /// logged: a statement that needs them fails by itself, and the instance reports the cause.
 pub(crate) async fn complete_temporary(
@@ -163,8 +189,8 @@ pub(crate) async fn complete_temporary(
 ) -> Result<(), CommandError> {
     let file = my_cnf::read_selected(options).map_err(failed_to("read my.cnf"))?;
     let loaded = async {
-        let script = convert_zoneinfo(options, children).await?;
-        Ok::<_, Failure>(insert_time_zones(login, &time_zones::statements(&script)?).await?)
+        let rules = Rules::read(options, children).await?;
+        Ok::<_, Failure>(rules.load(login).await?)
     };
     if let Err(error) = loaded.await {
         tracing::warn!(%error, "failed to load the temporary server's time zone tables");
@@ -176,35 +202,4 @@ pub(crate) async fn complete_temporary(
         }
     }
     Ok(())
-}
-
-/// An error drops the session and rolls the transaction back.
-async fn insert_time_zones(login: &Login, statements: &[&str]) -> Result<(), SqlError> {
-    let mut loader = Session::open(login.clone()).await?;
-    loader
-        .execute("SET SESSION sql_log_bin=0, SESSION long_query_time=3600")
-        .await?;
-    for statement in statements {
-        loader.execute(statement).await?;
-    }
-    tracing::info!("loaded the time zone tables");
-    Ok(())
-}
-
-async fn convert_zoneinfo(options: &Options, children: &ProcessManager) -> Result<String, Failure> {
-    let path = options.tmp_dir.join("time-zones.sql");
-    let mut command = Command::new(options.mysqld.with_file_name(CONVERTER));
-    let child = children
-        .spawn_with_stdout(command.arg(ZONEINFO_DIR), fs::File::create(&path)?.into())
-        .map_err(|error| format!("failed to start {CONVERTER}: {error}"))?;
-    let exit_status = match timeout(CONVERTER_TIMEOUT, child.wait()).await {
-        Ok(exit_status) => exit_status,
-        Err(_) => child.kill().await,
-    };
-    let script = fs::read_to_string(&path)?;
-    fs::remove_file(&path)?;
-    if exit_status.code != Some(0) {
-        return Err(format!("{CONVERTER} {ZONEINFO_DIR} failed ({exit_status})").into());
-    }
-    Ok(script)
 }

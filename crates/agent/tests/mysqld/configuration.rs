@@ -234,6 +234,54 @@ async fn existing_volume_gets_time_zones_and_components_without_gtids() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn time_zone_rules_follow_the_image_without_gtids() {
+    let cluster = Cluster::start_writable(1).await;
+    let instance = &cluster.instances[0];
+    let event = "SET time_zone='Europe/Lisbon'; \
+         CREATE EVENT shop.e ON SCHEDULE AT '2037-01-01' DISABLE DO DO 1";
+    crate::no_op_transactions::run_as_admin(&cluster, 0, event).await;
+    let converter = instance.path("mysql_tzinfo_to_sql");
+    let original = fs::read_to_string(&converter).unwrap();
+    let restart_with = async |filter: &str| {
+        fs::write(&converter, format!("{} | {filter}\n", original.trim_end())).unwrap();
+        let wire::VolumeState::Data { on_disk } = cluster.kill_mysqld(0).await.volume else {
+            panic!("the volume has no data")
+        };
+        let state = cluster.boot(0).await;
+        assert_eq!(cluster.query_server(0).await.executed, on_disk.binlog);
+        state
+    };
+    let zones = "HOUR(CONVERT_TZ('2030-01-01', 'UTC', 'Asia/Tokyo')), \
+         HOUR(CONVERT_TZ('2030-01-01', 'UTC', 'Asia/Dubai')), \
+         (SELECT COUNT(*) FROM mysql.time_zone), (SELECT COUNT(*) FROM mysql.time_zone_transition)";
+    let initial = select(instance, zones).await;
+    let counts = initial.strip_prefix("9|4|").unwrap();
+
+    // The new image moves Tokyo by an hour, and lacks Dubai under that name.
+    let moved = "sed -e 's/, 32400, /, 36000, /' -e \"s,'Asia/Dubai','Asia/Muscat',\"";
+    assert_eq!(restart_with(moved).await.warnings, []);
+    assert_eq!(select(instance, zones).await, format!("10|4|{counts}"));
+
+    let failing = "sed 's/^COMMIT;/DO nope();\\nCOMMIT;/'";
+    assert_eq!(
+        reasons(&restart_with(failing).await),
+        ["TimeZonesNotLoaded"]
+    );
+    assert_eq!(select(instance, zones).await, format!("10|4|{counts}"));
+
+    let summer = "sed 's/, 3600, 1, /, 7200, 1, /'";
+    let state = restart_with(summer).await;
+    assert_eq!(reasons(&state), ["TimeZonesPendingRestart"]);
+    assert!(state.warnings[0].message.contains(": Europe/Lisbon. "));
+    let july = "HOUR(CONVERT_TZ('2030-07-01', 'UTC', 'Europe/Lisbon'))";
+    assert_eq!(select(instance, july).await, "1");
+    assert_eq!(restart_with(summer).await.warnings, []);
+    assert_eq!(select(instance, july).await, "2");
+    let loads = instance.log().matches("loaded the time zone").count();
+    assert_eq!(loads, 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn new_pod_returns_to_last_working_config() {
     let cluster = start_with("back_log=77").await;
     let instance = &cluster.instances[0];
