@@ -260,7 +260,7 @@ pub enum RolledBackCommand {
         /// List all archives of this instance (requires exec in its Pod)
         instance: Option<String>,
     },
-    /// Decode an archive with mysqlbinlog in the Pod, or print the raw log file
+    /// Print an archive's statements and rows, or the raw log file
     Show {
         /// The archive to show
         #[command(flatten)]

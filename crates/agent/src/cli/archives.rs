@@ -5,16 +5,16 @@
 
 use std::{
     fs::File,
-    io,
+    io::{self, BufReader, BufWriter},
     path::{Path, PathBuf},
-    process::{Command, ExitCode, Stdio},
+    process::ExitCode,
 };
 
 use clap::{Args, Subcommand};
 use gtid::GtidSet;
 use wire::{RollbackArchiveListing, archive_exit, layout};
 
-use crate::volume::archive::{list_with_files, removal};
+use crate::volume::archive::{list_with_files, removal, text::Printer};
 
 /// Manage saved rolled-back transactions.
 #[derive(Debug, Args)]
@@ -30,7 +30,7 @@ pub struct ArchiveCommand {
 enum ArchiveSubcommand {
     /// List rollback archives and their files as JSON, oldest first.
     List,
-    /// Print an archive's transactions using mysqlbinlog.
+    /// Print an archive's transactions as statements and rows.
     Show {
         /// Archive name.
         name: String,
@@ -97,27 +97,23 @@ fn find_archive(archive_dir: &Path, name: &str) -> Result<RollbackArchiveListing
         .ok_or_else(|| CliError(archive_exit::NOT_FOUND, format!("archive {name} not found")))
 }
 
-/// Runs mysqlbinlog, which some MySQL images do not include.
 fn show_archive(archive_dir: &Path, name: &str) -> Result<(), CliError> {
-    let listing = find_archive(archive_dir, name)?;
-    let directory = archive_dir.join(name);
-    let read = Command::new("mysqlbinlog")
-        .args(["--base64-output=decode-rows", "-vv"])
-        .args(listing.files.iter().map(|file| directory.join(file)))
-        .stdin(Stdio::null())
-        .status();
-    match read {
-        Ok(status) if status.success() => Ok(()),
-        Ok(status) => Err(CliError(
-            archive_exit::FAILED,
-            format!("mysqlbinlog failed with {status}"),
-        )),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Err(CliError(
-            archive_exit::NO_MYSQLBINLOG,
-            "the MySQL image has no mysqlbinlog".to_owned(),
-        )),
-        Err(error) => Err(error.into()),
+    let RollbackArchiveListing { archive, files } = find_archive(archive_dir, name)?;
+    let mut printer = Printer::new(BufWriter::new(io::stdout().lock()), archive.gtids);
+    for file in &files {
+        File::open(archive_dir.join(name).join(file))
+            .and_then(|log| printer.print_log(BufReader::new(log)))
+            .map_err(|error| io::Error::other(format!("failed to print {file}: {error}")))?;
     }
+    let missing = printer.finish()?;
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let message = format!(
+        "the output lacks all or part of the transactions {missing}; to decode them locally, add \
+         --raw and pipe the file into mysqlbinlog --base64-output=decode-rows -vv -"
+    );
+    Err(CliError(archive_exit::FAILED, message))
 }
 
 fn print_archive_file(archive_dir: &Path, name: &str, file: Option<&str>) -> Result<(), CliError> {

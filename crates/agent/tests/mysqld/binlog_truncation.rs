@@ -145,7 +145,7 @@ async fn killed_primary_rejoins_with_its_data_and_new_uuid() {
 }
 
 /// The command that `kubectl exec` runs in the Pod.
-fn run_archive_command(cluster: &Cluster, asked: &[&str]) -> Output {
+pub(crate) fn run_archive_command(cluster: &Cluster, asked: &[&str]) -> Output {
     process::Command::new(env!("CARGO_BIN_EXE_katazuke-agent"))
         .arg("archive")
         .args(asked)
@@ -178,10 +178,11 @@ async fn check_archive_cli(stuck: &FailedPrimary, file: &Path) {
     assert_eq!(raw.stdout, fs::read(file).unwrap());
     let code = |asked: &[&str]| run_archive_command(cluster, asked).status.code();
     let exit = |code: u8| Some(i32::from(code));
-    assert_eq!(
-        code(&["show", &archive.name]),
-        exit(archive_exit::NO_MYSQLBINLOG)
-    );
+    let shown = run_archive_command(cluster, &["show", &archive.name]);
+    assert!(shown.status.success(), "{shown:?}");
+    let text = String::from_utf8(shown.stdout).unwrap();
+    let inserted = text.matches("\nINSERT INTO `shop`.`w` SET @1=").count();
+    assert_eq!(inserted as u128, archive.gtids.count(), "{text}");
     assert_eq!(code(&["raw", "../record"]), exit(archive_exit::NOT_FOUND));
     let other = format!("{}:1", stuck.former_uuid);
     let drop = ["drop", &archive.name, "--gtids", &other];

@@ -34,6 +34,7 @@ mod orderly_stop;
 mod proxy;
 mod reconnect;
 mod replica;
+mod rolled_back;
 mod row_mismatch;
 mod settings;
 mod standby;

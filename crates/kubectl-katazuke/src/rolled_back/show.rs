@@ -11,7 +11,7 @@ use crate::exit::ExitStatus;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum ArchiveFormat<'a> {
-    /// Decoded by mysqlbinlog in the Pod.
+    /// Decoded in the Pod. An older agent needs mysqlbinlog for that.
     Decoded,
     /// The raw bytes of the named file, or of the archive's only file.
     Raw(Option<&'a str>),

@@ -6,6 +6,8 @@
 
 mod manifest;
 pub(crate) mod removal;
+mod rows;
+pub(crate) mod text;
 
 use std::{
     fs::{self, File},
