@@ -467,6 +467,18 @@ spec:
                 default: false
                 description: Shuts down all instances cleanly and keeps their data.
                 type: boolean
+              password:
+                description: What happens when the password in the Secret <name>-app changes. By default, the old password ends at once. Changes need no restart.
+                properties:
+                  gracePeriod:
+                    default: 0s
+                    description: How long the old password stays valid after MySQL has the new one. A change also applies to a grace period that has begun.
+                    maxLength: 32
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: must be a duration, such as 1h; the units are y, w, d, h, m and s, largest first
+                      rule: string(self) == '0' || self == string(self) && self != '' && self.matches(r'^(0|(\d*\.?\d+y)?(\d*\.?\d+w)?(\d*\.?\d+d)?(\d*\.?\d+([hms]|[mnuµ]s))*)$')
+                type: object
               paused:
                 default: false
                 description: Suspends reconciliation, including failover. The operator still updates status and Secrets, so that certificates are renewed.
@@ -5835,6 +5847,11 @@ spec:
                 description: Spec generation that this status reflects.
                 format: int64
                 type: integer
+              oldPasswordValidUntil:
+                description: End of the grace period of the application's old password. Absent once MySQL has discarded that password.
+                format: date-time
+                maxLength: 1572864
+                type: string
               onDeletion:
                 description: Effect on the PVCs of deleting this resource now.
                 maxLength: 1572864

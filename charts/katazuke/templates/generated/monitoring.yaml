@@ -187,6 +187,15 @@ spec:
       for: 2m
       labels:
         severity: critical
+    - alert: KatazukeLoginsFailing
+      annotations:
+        description: The primary accepts writes, but new sessions of the application account fail. The condition LoginsSucceed has MySQL's error and the likely setting or limit.
+        runbook: docs/runbooks/KatazukeLoginsFailing.md
+        summary: The application cannot start new sessions on MySQL cluster {{ "{{" }} $labels.namespace }}/{{ "{{" }} $labels.cluster }}
+      expr: katazuke:cluster_condition_false{condition="LoginsSucceed"}
+      for: 2m
+      labels:
+        severity: critical
     - alert: KatazukeDecisionNeeded
       annotations:
         description: Automatic recovery could lose acknowledged writes. Restore the instances named in status.why and recovery resumes. Use the command in status.why only if that is impossible, because it can permanently lose data.
