@@ -1,5 +1,6 @@
 //! Brings a server's time zone tables up to date with the image, in one unlogged transaction.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::{fs, process::Command, time::Duration};
 
 use server::time_zones::{self, CONVERTER, ZONEINFO_DIR};
@@ -8,7 +9,7 @@ use tokio::time::timeout;
 
 use crate::mysqld::child::ProcessManager;
 use crate::options::Options;
-use crate::sql::session::{Login, Session, SqlError, column_texts};
+use crate::sql::session::{Login, Session, SqlError, column_text};
 
 const CONVERTER_TIMEOUT: Duration = Duration::from_secs(20);
 const STATEMENT_TIMEOUT: Duration = Duration::from_mins(1);
@@ -16,14 +17,7 @@ const STATEMENT_TIMEOUT: Duration = Duration::from_mins(1);
 /// that it commits with them, and is cloned, restored and deleted with them.
 const VERSION_PREFIX: &str = "Katazuke/";
 const NAME_INSERT: &str = "INSERT INTO time_zone_name ";
-/// Finds the rules that have been replaced.
-const UNNAMED_QUERY: &str = "SELECT time_zone_id AS id FROM time_zone \
-     EXCEPT SELECT time_zone_id FROM time_zone_name";
-const RULE_TABLES: [&str; 3] = [
-    "time_zone",
-    "time_zone_transition",
-    "time_zone_transition_type",
-];
+const IDS_QUERY: &str = "SELECT LOWER(name) AS name, time_zone_id AS id FROM mysql.time_zone_name";
 
 pub(super) type Failure = Box<dyn std::error::Error + Send + Sync>;
 
@@ -40,27 +34,24 @@ impl Rules {
     ) -> Result<Self, Failure> {
         let script = convert_zoneinfo(options, children).await?;
         let version = format!("{VERSION_PREFIX}{:.32x}", Sha256::digest(&script));
-        let mut statements = Vec::new();
-        for statement in time_zones::statements(&script)? {
-            if let Some(rest) = statement.strip_prefix(NAME_INSERT) {
-                // Points an existing name at its new rules. Names that the image lacks are kept,
-                // because events and settings may use them.
-                statements.push(format!("REPLACE INTO time_zone_name {rest}"));
-            } else if !statement.starts_with("TRUNCATE ")
-                && !["START TRANSACTION", "COMMIT"].contains(&statement)
-            {
-                statements.push(statement.to_owned());
-            }
-        }
+        let statements = time_zones::statements(&script)?
+            .into_iter()
+            .filter(|it| !it.starts_with("TRUNCATE "))
+            .filter(|it| !["START TRANSACTION", "COMMIT"].contains(it))
+            .map(str::to_owned)
+            .collect();
         Ok(Self {
             version,
             statements,
         })
     }
 
+    /// Also true if an administrator has marked the loaded rules as their own.
     pub(super) async fn are_loaded(&self, session: &mut Session) -> Result<bool, SqlError> {
         let version = &self.version;
-        let query = format!("SELECT 1 FROM mysql.time_zone_name WHERE name='{version}'");
+        let query = format!(
+            "SELECT 1 FROM mysql.time_zone_name WHERE name IN ('{version}', '{VERSION_PREFIX}manual')"
+        );
         Ok(!session.query(&query).await?.is_empty())
     }
 
@@ -73,27 +64,50 @@ impl Rules {
         ];
         let version = format!("{NAME_INSERT} VALUES ('{}', @time_zone_id)", self.version);
         let mut loader = Session::open(login.clone()).await?;
-        for statement in start.iter().chain(&self.statements).chain([&version]) {
+        let rows = loader.query(IDS_QUERY).await?;
+        let name_and_id = |row| column_text(row, "name").zip(column_text(row, "id"));
+        let ids = rows.iter().filter_map(name_and_id).collect();
+        let statements = self.statements_keeping(&ids);
+        for statement in start.iter().chain(&statements).chain([&version]) {
             loader
                 .execute_with_timeout(statement, STATEMENT_TIMEOUT)
                 .await?;
-        }
-        // A statement that writes one of these tables may not read another.
-        let rows = loader.query(UNNAMED_QUERY).await?;
-        let unnamed = column_texts::<Vec<_>>(&rows, "id").join(",");
-        if !unnamed.is_empty() {
-            for table in RULE_TABLES {
-                let statement = format!("DELETE FROM {table} WHERE time_zone_id IN ({unnamed})");
-                loader
-                    .execute_with_timeout(&statement, STATEMENT_TIMEOUT)
-                    .await?;
-            }
         }
         loader
             .execute_with_timeout("COMMIT", STATEMENT_TIMEOUT)
             .await?;
         tracing::info!("loaded the time zone tables");
         Ok(())
+    }
+
+    /// An existing zone keeps its ID. Instances reload at different times, and a replicated change
+    /// to these tables, such as an alias, must mean the same on each. Zones that the image lacks stay.
+    fn statements_keeping(&self, ids: &BTreeMap<String, String>) -> Vec<String> {
+        let mut all = Vec::new();
+        let mut allocation = Vec::new();
+        let mut reloaded = BTreeSet::new();
+        for statement in self.statements.iter().cloned() {
+            if statement.starts_with("INSERT INTO time_zone (") || statement.starts_with("SET @") {
+                allocation.push(statement);
+            } else if let Some(rest) = statement.strip_prefix(NAME_INSERT) {
+                let name = rest.split('\'').nth(1).unwrap_or_default().to_lowercase();
+                // If two of the image's zones share an ID, the second needs its own.
+                if let Some(id) = ids.get(&name).filter(|id| reloaded.insert(*id)) {
+                    allocation.clear();
+                    all.extend([
+                        format!("SET @time_zone_id={id}"),
+                        format!("DELETE FROM time_zone_transition WHERE time_zone_id={id}"),
+                        format!("DELETE FROM time_zone_transition_type WHERE time_zone_id={id}"),
+                    ]);
+                } else {
+                    all.append(&mut allocation);
+                    all.push(format!("REPLACE INTO time_zone_name {rest}"));
+                }
+            } else {
+                all.push(statement);
+            }
+        }
+        all
     }
 }
 

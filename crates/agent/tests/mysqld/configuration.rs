@@ -253,21 +253,28 @@ async fn time_zone_rules_follow_the_image_without_gtids() {
     };
     let zones = "HOUR(CONVERT_TZ('2030-01-01', 'UTC', 'Asia/Tokyo')), \
          HOUR(CONVERT_TZ('2030-01-01', 'UTC', 'Asia/Dubai')), \
-         (SELECT COUNT(*) FROM mysql.time_zone), (SELECT COUNT(*) FROM mysql.time_zone_transition)";
+         (SELECT CONCAT(MIN(time_zone_id), ' ', COUNT(*)) FROM mysql.time_zone_transition \
+         JOIN mysql.time_zone_name USING (time_zone_id) WHERE name='Asia/Tokyo')";
     let initial = select(instance, zones).await;
-    let counts = initial.strip_prefix("9|4|").unwrap();
+    let id_and_count = initial.strip_prefix("9|4|").unwrap();
 
     // The new image moves Tokyo by an hour, and lacks Dubai under that name.
-    let moved = "sed -e 's/, 32400, /, 36000, /' -e \"s,'Asia/Dubai','Asia/Muscat',\"";
+    let moved = "sed -e 's/, 32400, /, 36000, /' -e \"s,'Asia/Dubai','Asia/Renamed',\"";
     assert_eq!(restart_with(moved).await.warnings, []);
-    assert_eq!(select(instance, zones).await, format!("10|4|{counts}"));
+    assert_eq!(
+        select(instance, zones).await,
+        format!("10|4|{id_and_count}")
+    );
 
     let failing = "sed 's/^COMMIT;/DO nope();\\nCOMMIT;/'";
     assert_eq!(
         reasons(&restart_with(failing).await),
         ["TimeZonesNotLoaded"]
     );
-    assert_eq!(select(instance, zones).await, format!("10|4|{counts}"));
+    assert_eq!(
+        select(instance, zones).await,
+        format!("10|4|{id_and_count}")
+    );
 
     let summer = "sed 's/, 3600, 1, /, 7200, 1, /'";
     let state = restart_with(summer).await;
@@ -279,6 +286,22 @@ async fn time_zone_rules_follow_the_image_without_gtids() {
     assert_eq!(select(instance, july).await, "2");
     let loads = instance.log().matches("loaded the time zone").count();
     assert_eq!(loads, 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn time_zone_rules_that_are_marked_as_manual_stay() {
+    let cluster = Cluster::start_writable(1).await;
+    let instance = &cluster.instances[0];
+    let mark = "INSERT INTO mysql.time_zone_name VALUES ('Katazuke/manual', 1)";
+    crate::no_op_transactions::run_as_admin(&cluster, 0, mark).await;
+    let converter = instance.path("mysql_tzinfo_to_sql");
+    let original = fs::read_to_string(&converter).unwrap();
+    let moved = format!("{} | sed 's/, 32400, /, 36000, /'\n", original.trim_end());
+    fs::write(&converter, moved).unwrap();
+    cluster.kill_mysqld(0).await;
+    cluster.boot(0).await;
+    let hour = "HOUR(CONVERT_TZ('2030-01-01', 'UTC', 'Asia/Tokyo'))";
+    assert_eq!(select(instance, hour).await, "9");
 }
 
 #[tokio::test(flavor = "multi_thread")]
