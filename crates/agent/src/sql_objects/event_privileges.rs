@@ -41,14 +41,15 @@ pub(crate) async fn could_impersonate_definer(
 
 /// Selects the accounts that have `EVENT` on a schema, directly or through roles.
 ///
-/// Those with both global `EVENT` and `REPLICATION SLAVE` are trusted: they are administrators,
-/// instances and standbys, which can read all data and password hashes. No MySQLUser can have a
+/// A global `EVENT` with a global `SELECT` or `REPLICATION SLAVE` is trusted: administrators, dump
+/// accounts, instances and standbys can read all data and password hashes. No MySQLUser can have a
 /// global `EVENT`. A locked account or a role cannot log in, so it counts only as a mandatory role.
 fn editors_query(schema: &str) -> String {
     let schema = quote::literal(schema);
     format!(
         "WITH RECURSIVE editors (user, host) AS (\
          SELECT user, host FROM mysql.user WHERE event_priv='Y' \
+         AND repl_slave_priv='N' AND select_priv='N' \
          UNION SELECT user, host FROM mysql.db WHERE event_priv='Y' \
          AND ({schema} = db OR {schema} LIKE db ESCAPE X'5C') \
          UNION SELECT to_user, to_host FROM mysql.role_edges JOIN editors \
@@ -56,7 +57,7 @@ fn editors_query(schema: &str) -> String {
          SELECT user AS user, host AS host FROM editors WHERE NOT EXISTS (\
          SELECT 1 FROM mysql.user AS account \
          WHERE account.user=editors.user AND account.host=editors.host \
-         AND ((event_priv='Y' AND repl_slave_priv='Y') \
+         AND ((event_priv='Y' AND (repl_slave_priv='Y' OR select_priv='Y')) \
          OR (account_locked='Y' AND NOT LOCATE(\
          CAST(account.user AS BINARY), CAST(@@global.mandatory_roles AS BINARY)))))"
     )

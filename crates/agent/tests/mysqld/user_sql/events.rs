@@ -87,6 +87,8 @@ async fn an_event_stays_disabled_if_any_account_could_gain_privileges_through_it
          GRANT outer_role TO member; \
          GRANT ALL ON shared.* TO owner_role, peer; GRANT owner_role TO owner; \
          SET DEFAULT ROLE ALL TO owner; GRANT EVENT, REPLICATION SLAVE ON *.* TO copier; \
+         CREATE USER alice, dumper; CREATE ROLE dba; GRANT SELECT, EVENT ON *.* TO dba, dumper; \
+         GRANT dba TO alice; \
          CREATE DATABASE shared; CREATE TABLE shared.runs (server CHAR(36) PRIMARY KEY); \
          CREATE DEFINER=owner EVENT shared.e ON SCHEDULE EVERY 1 SECOND \
          DO INSERT IGNORE INTO shared.runs VALUES (@@server_uuid)";
