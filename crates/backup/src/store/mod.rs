@@ -216,7 +216,9 @@ impl Store {
         let head = self.request(Operation::Read, key, |client| async move {
             client.head(path).await
         });
-        Ok(Timestamp::from_second(head.await?.last_modified.timestamp()).ok())
+        // The S3 client reports a missing Last-Modified header as 1970.
+        let seconds = head.await?.last_modified.timestamp();
+        Ok(Timestamp::from_second(seconds).ok().filter(|_| seconds > 0))
     }
 
     /// Whether the store still holds a version of a deleted object. Some services assign version
