@@ -122,7 +122,9 @@ pub(crate) fn is_mysqld_container_killed(pod: &Pod) -> bool {
             Some(_) => container.last_state.as_ref()?,
             None => current,
         };
-        Some(latest.terminated.as_ref()?.exit_code)
+        let exit = latest.terminated.as_ref()?;
+        // The kubelet makes up the code 137 for a container that it cannot find.
+        (exit.reason.as_deref() != Some("ContainerStatusUnknown")).then_some(exit.exit_code)
     };
     latest_exit_code() == Some(SIGKILL_EXIT_CODE)
 }
@@ -221,7 +223,9 @@ mod tests {
     fn only_a_kill_of_the_current_mysqld_container_counts() {
         let exit = |code: i32| json!({"terminated": {"exitCode": code}});
         let backoff = json!({"waiting": {"reason": "CrashLoopBackOff"}});
+        let lost = json!({"terminated": {"exitCode": 137, "reason": "ContainerStatusUnknown"}});
         for (name, state, last, expected) in [
+            ("mysqld", lost, exit(0), false),
             ("mysqld", exit(137), exit(0), true),
             ("mysqld", backoff.clone(), exit(137), true),
             ("mysqld", json!({"running": {}}), exit(137), false),
