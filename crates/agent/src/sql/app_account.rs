@@ -73,6 +73,11 @@ impl AppAccount {
         Some(matches(&self.primary_hash)? || is_secondary())
     }
 
+    pub(crate) fn has_only_as_secondary(&self, password: &str) -> bool {
+        let matches = |hash| block_in_place(|| password_hash::matches_cached(hash, password));
+        matches(&self.primary_hash) == Some(false) && matches(&self.secondary_hash) == Some(true)
+    }
+
     /// The end of the grace period. Without settings it is unknown, and the old password stays.
     pub(crate) fn old_password_until(&self, settings: Option<Settings>) -> Option<u64> {
         let start = self.retained_at_seconds?;

@@ -61,21 +61,32 @@ async fn update(context: &mut CommandSession<'_>) -> Result<CommandOutcome, Comm
         accounts.discard_password();
     }
     let mut is_new_password = false;
+    let mut is_swap = false;
     if let Some(account) = read_account(context, &app).await? {
         // First, so that neither depends on whether MySQL accepts the Secret's password.
         let statements = policy_statements(&app, &account, settings, now_seconds());
-        write_accounts(context, &statements, &server).await?;
+        let written = write_accounts(context, &statements, &server).await;
         let is_changed = |it: &Credentials| it.user == app.user && it.password != app.password;
+        let has_changed = previous.as_ref().is_some_and(is_changed);
         is_new_password = match account.has_password(&app.password) {
-            Some(has_password) => !has_password,
-            None => previous.as_ref().is_some_and(is_changed),
+            Some(has_password) => written.map(|()| !has_password)?,
+            // `ALTER USER` fails if the account's plugin is not loaded. The update below replaces
+            // the plugin, and the account monitor asks again for a policy that is still missing.
+            None => has_changed,
         };
+        // An inherited password must become the primary one, so that the next change revokes it.
+        is_swap = has_changed && account.has_only_as_secondary(&app.password);
     }
     // A lost login means that the password was changed by hand. That one gets no grace period.
-    if is_new_password && !is_login_lost && settings.is_some_and(|it| it.grace_period_seconds > 0) {
+    let has_grace_period = settings.is_some_and(|it| it.grace_period_seconds > 0);
+    if is_swap || (is_new_password && !is_login_lost && has_grace_period) {
         accounts.begin_grace_period(now_seconds());
     }
-    let login = if previous.is_some_and(|it| it.database != app.database) {
+    let login = if accounts.is_retired() {
+        LoginResult::Refused("it is locked as a former application account".to_owned())
+    } else if is_swap {
+        LoginResult::Refused("the password is only its secondary one".to_owned())
+    } else if previous.is_some_and(|it| it.database != app.database) {
         LoginResult::Refused("its database has changed".to_owned())
     } else {
         check_account(context, &app).await?

@@ -94,6 +94,10 @@ impl AppAccounts {
         })
     }
 
+    pub(super) fn is_retired(&self) -> bool {
+        self.own == AccountState::Retired
+    }
+
     pub(super) fn retains_password(&self) -> bool {
         self.own == AccountState::Inherited
     }

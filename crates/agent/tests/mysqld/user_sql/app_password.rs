@@ -120,6 +120,42 @@ async fn old_password_lasts_for_the_grace_period_across_a_switchover() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn inherited_password_is_revoked_after_it_was_in_the_secret() {
+    let cluster = Cluster::start_writable(1).await;
+    set_grace_period(&cluster, 0).await;
+    // As after a migration, the source's password is the secondary one.
+    let inherit = format!(
+        "ALTER USER app IDENTIFIED BY '{SECOND}' RETAIN CURRENT PASSWORD; \
+         ALTER USER app IDENTIFIED BY 'app''s own\\\\' RETAIN CURRENT PASSWORD"
+    );
+    run(&mut admin(&cluster, 0).await, &inherit).await;
+    cluster.execute(0, Command::EnsureApp).await;
+    assert_eq!(accepted(&cluster, 0).await, [FIRST, SECOND]);
+    for password in [SECOND, THIRD] {
+        set_password(&cluster, password);
+        update_on_request(&cluster, 0).await;
+    }
+    assert_eq!(accepted(&cluster, 0).await, [THIRD]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn former_account_is_unlocked_although_its_logins_are_delayed() {
+    let cluster = Cluster::start_writable(1).await;
+    let instance = &cluster.instances[0];
+    let delay = "INSTALL PLUGIN connection_control SONAME 'connection_control.so'; \
+         SET GLOBAL connection_control_min_connection_delay=2500";
+    run(&mut admin(&cluster, 0).await, delay).await;
+    std::fs::write(instance.path("app/user"), "web").unwrap();
+    update_on_request(&cluster, 0).await;
+    for _ in 0..3 {
+        login(instance, "app", FIRST).await.unwrap_err();
+    }
+    std::fs::write(instance.path("app/user"), "app").unwrap();
+    update_on_request(&cluster, 0).await;
+    login(instance, "app", FIRST).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn password_changes_on_a_hardened_server() {
     let policies = [
         "password_history=5",

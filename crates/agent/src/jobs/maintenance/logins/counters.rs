@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use mysql_async::Row;
 
 use super::finding::ERRORS_AFTER_AUTHENTICATION;
-use crate::sql::accounts::is_replication_user;
+use crate::sql::accounts::{ADMIN_USER, AGENT_USER, READER_USER, is_replication_user};
 use crate::sql::quote;
 use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError, column_text};
 
@@ -59,8 +59,8 @@ impl ErrorCounters {
         };
         // Unlike 9.7, MySQL 8.4 records a session's user only once its login has succeeded.
         let other_clients = format!(
-            "SELECT 1 FROM mysql.user WHERE account_locked='N' AND host<>'localhost' \
-             AND user NOT IN ({user}, '{}') AND NOT {} LIMIT 1",
+            "SELECT 1 FROM mysql.user WHERE account_locked='N' AND user NOT IN \
+             ({user}, '{AGENT_USER}', '{ADMIN_USER}', '{READER_USER}', '{}') AND NOT {} LIMIT 1",
             wire::backup::BACKUP_USER,
             is_replication_user("user")
         );

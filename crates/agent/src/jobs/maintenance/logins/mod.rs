@@ -142,7 +142,13 @@ impl<'a> LoginMonitor<'a> {
             let runtime = lock(&self.running.state);
             (runtime.app.as_ref() == Some(app), runtime.app_error.clone())
         };
-        let account = account.filter(|it| it.has_password(&app.password).unwrap_or(is_verified));
+        let has_password = account.as_ref().map(|it| it.has_password(&app.password));
+        if has_password == Some(None) && !is_verified {
+            return Ok(Finding::Unchecked(
+                "the account does not use caching_sha2_password, and its password is not verified yet",
+            ));
+        }
+        let account = account.filter(|_| has_password != Some(Some(false)));
         let Some(account) = account else {
             let error = "MySQL does not have the credentials of the Secret (error 1045)";
             return Ok(Finding::failed(
