@@ -11,8 +11,7 @@ use mysql_async::{
     },
     consts::{ColumnFlags, ColumnType},
 };
-
-use crate::sql::quote;
+use wire::quote;
 
 pub(super) fn write_rows(
     output: &mut impl Write,

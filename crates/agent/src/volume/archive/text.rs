@@ -15,9 +15,9 @@ use mysql_async::binlog::{
         TableMapEvent,
     },
 };
+use wire::quote;
 
 use super::rows::{printable, write_rows};
-use crate::sql::quote;
 
 const MAGIC: [u8; 4] = *b"\xfebin";
 const EVENT_BYTES_MAX: u64 = 16 << 20;
