@@ -97,8 +97,9 @@ fn restarting_clients_see_no_failed_login() {
         status.is_ready_and_healthy() && status.primary() == Some("shop-1")
     });
     cluster.app_sql("CREATE TABLE t (id INT PRIMARY KEY)");
+    let executed = cluster.executed_gtids();
     cluster.poll_until("the write to be archived", || {
-        backup::archiver_status(cluster)["archived"] == cluster.executed_gtids()
+        backup::archiver_status(cluster)["archived"] == executed
     });
     assert_eq!(pod_uids(), pods);
 }
