@@ -220,7 +220,8 @@ impl<'a> Archiver<'a> {
             return Ok(None);
         }
         self.tail.publish_open(complete_until).await?;
-        let published = self.end().complete_until;
+        // The headers keep a time from the future, which is not restorable yet.
+        let published = self.end().complete_until.min(primary.time);
         Ok(Some(CaughtUp {
             at: primary.time,
             complete_until: complete_until.map_or(published, |it| it.max(published)),

@@ -184,9 +184,10 @@ pub(super) async fn locate(
         identities.require("the restore", others.chain([&segment.keys]))?;
     }
     let (gtids, next_commit) = gtids_at_target(store, &segment, target).await?;
-    let early_end = match target {
-        Target::Time(_) => describe_early_end(store, &segment, next_commit).await?,
-        Target::Latest | Target::BeforeGtid(_) => None,
+    let early_end = if let (Target::Time(time), Some(sizes)) = (target, &listed) {
+        describe_early_end(store, sizes, &segment, *time, next_commit).await?
+    } else {
+        None
     };
     let time = match target {
         Target::Time(time) => *time,
@@ -226,18 +227,30 @@ pub(super) async fn locate(
 /// any number of wanted transactions can follow it.
 async fn describe_early_end(
     store: &Store,
+    sizes: &SegmentSizes,
     segment: &SegmentHeader,
+    target: Timestamp,
     next_commit: Option<Timestamp>,
 ) -> Result<Option<String>, BackupError> {
     let end = next_commit.unwrap_or(segment.complete_until);
-    let written_at = segments::written_before(store, segment.sequence, end).await?;
-    Ok(written_at.map(|written_at| {
+    // Only the upload time reveals a clock that is still ahead, but a copy of the store loses it.
+    let evidence = if let Some(time) =
+        segments::written_before(store, segment.sequence, end).await?
+    {
+        format!("the store received it at {time}")
+    } else if let Some(missed) = segments::find_missed_commit(store, sizes, segment, target).await?
+    {
         format!(
-            "the restore ends in segment {}, which has the time {end:.0} although the store \
-             received it at {written_at}",
-            segment.sequence
+            "a later transaction in segment {} was committed at {:.0}",
+            missed.sequence, missed.committed_at
         )
-    }))
+    } else {
+        return Ok(None);
+    };
+    Ok(Some(format!(
+        "the restore ends in segment {}, which has the time {end:.0} although {evidence}",
+        segment.sequence
+    )))
 }
 
 pub(super) fn refuse_early_end(cause: &str) -> BackupError {

@@ -9,6 +9,8 @@ pub(crate) mod locate;
 pub(crate) mod plan;
 mod relay_logs;
 mod replay;
+#[cfg(test)]
+mod tests;
 mod unarchived;
 
 use std::{

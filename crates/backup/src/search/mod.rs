@@ -134,7 +134,8 @@ impl SegmentRange {
         let since = *period.start() - TIME_RESOLUTION;
         let sizes = segments::list(store, list_start(store, catalog, since).await).await?;
         // Commit times go back if a new primary's clock is behind, so the search reads further.
-        let targets = [since, *period.end() + CLOCK_SKEW].map(Target::Time);
+        let until = *period.end() + CLOCK_SKEW;
+        let targets = [since, until].map(Target::Time);
         let (start, mut end, latest) = tokio::try_join!(
             narrow(store, &sizes, &targets[0]),
             narrow(store, &sizes, &targets[1]),
@@ -143,10 +144,13 @@ impl SegmentRange {
         // After a time from the future, any later segment can have transactions of the period. An
         // unreadable segment is reported when it is searched.
         if let Some(found) = &end.found
-            && !matches!(
+            && !(matches!(
                 segments::written_before(store, found.sequence, found.complete_until).await,
                 Ok(None)
-            )
+            ) && matches!(
+                segments::find_missed_commit(store, &sizes, found, until).await,
+                Ok(None)
+            ))
         {
             (end.found, end.before) = (None, latest.before.clone());
         }

@@ -1,6 +1,7 @@
 //! Finds and downloads segments with few round trips. A week's archive has up to 120,000 of them
 //! at the default interval, and a list request returns only 1,000 names.
 
+mod clock;
 mod prefetch;
 
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use crate::{
     format::segment::{LOG_DIR, parse_sequence, segment_key, segment_name},
     store::{ListedObject, Store},
 };
+pub(crate) use clock::find_missed_commit;
 pub(crate) use prefetch::Prefetcher;
 
 /// Fits in the response to one list request.

@@ -1,0 +1,131 @@
+//! Detects a time from the future by the commit times that follow it. Unlike upload times, these
+//! are the same in every copy of a store.
+//!
+//! A clock that jumps ahead skips a period, and the commit times return to that period once the
+//! clock is corrected. A stopped cluster also skips a period, but never returns to it.
+
+use std::io;
+
+use futures::future::join_all;
+use jiff::Timestamp;
+
+use super::{CLOCK_SKEW, SegmentSizes};
+use crate::{
+    BackupError,
+    binlog::LogReader,
+    format::segment::{Segment, SegmentHeader, read_header, segment_key},
+    store::{Store, pieces},
+};
+
+const CONCURRENT_HEADERS: usize = 16;
+
+/// A transaction that was committed by a target time, but follows a much later time in the archive.
+pub(crate) struct MissedCommit {
+    pub(crate) sequence: u64,
+    pub(crate) committed_at: Timestamp,
+}
+
+/// `segment` is the first that reaches `target`. Sends no request unless it spans more than
+/// [`CLOCK_SKEW`].
+pub(crate) async fn find_missed_commit(
+    store: &Store,
+    sizes: &SegmentSizes,
+    segment: &SegmentHeader,
+    target: Timestamp,
+) -> Result<Option<MissedCommit>, BackupError> {
+    if segment.complete_until.duration_since(segment.starts_after) <= CLOCK_SKEW {
+        return Ok(None);
+    }
+    let times = commit_times(store, segment).await?;
+    let (reached, rest) = times.split_at(times.iter().take_while(|it| **it <= target).count());
+    let start = reached.iter().copied().fold(segment.starts_after, Ord::max);
+    let end = rest.first().copied().unwrap_or(segment.complete_until);
+    let is_before_end = |time: Timestamp| end.duration_since(time) > CLOCK_SKEW;
+    if !is_before_end(start) {
+        return Ok(None);
+    }
+    // A time before `start` says nothing about `end`: an old binary log keeps its commit times when
+    // it is applied.
+    let first_skipped = |sequence: u64, times: &[Timestamp]| {
+        let committed_at = *times
+            .iter()
+            .find(|it| **it > start && is_before_end(**it))?;
+        Some(MissedCommit {
+            sequence,
+            committed_at,
+        })
+    };
+    // The first commit after the correction is the earliest, so it decides.
+    let if_wanted = |commit: MissedCommit| (commit.committed_at <= target).then_some(commit);
+    if let Some(commit) = first_skipped(segment.sequence, rest) {
+        return Ok(if_wanted(commit));
+    }
+    let later: Vec<u64> = sizes
+        .range(segment.sequence + 1..)
+        .map(|it| *it.0)
+        .collect();
+    for batch in later.chunks(CONCURRENT_HEADERS) {
+        let reads = join_all(batch.iter().map(|it| read_header(store, *it)));
+        for header in reads.await {
+            let Some(header) = if_readable(header)? else {
+                continue;
+            };
+            // A clock that was corrected after running this long returned to a time after the
+            // target.
+            let elapsed = header.starts_after.duration_since(segment.complete_until);
+            if elapsed > target.duration_since(start) {
+                return Ok(None);
+            }
+            if last_commit_time(&header).is_none_or(is_before_end) {
+                let times = commit_times(store, &header).await?;
+                if let Some(commit) = first_skipped(header.sequence, &times) {
+                    return Ok(if_wanted(commit));
+                }
+            }
+        }
+    }
+    Ok(None)
+}
+
+fn last_commit_time(header: &SegmentHeader) -> Option<Timestamp> {
+    header.last_transaction.as_ref().map(|it| it.1)
+}
+
+/// In log order. If the transactions are unreadable, returns only the time in the header.
+async fn commit_times(
+    store: &Store,
+    header: &SegmentHeader,
+) -> Result<Vec<Timestamp>, BackupError> {
+    if header.body.is_none() {
+        return Ok(Vec::new());
+    }
+    let times = if_readable(read_commit_times(store, header.sequence).await)?;
+    Ok(times.unwrap_or_else(|| last_commit_time(header).into_iter().collect()))
+}
+
+async fn read_commit_times(store: &Store, sequence: u64) -> Result<Vec<Timestamp>, BackupError> {
+    let content = Segment::read(store, sequence).await?.into_pieces(store);
+    let operation = format!("read segment {}", segment_key(sequence));
+    pieces::decompress(content, &operation, |input| {
+        let mut reader = LogReader::open(input)?;
+        let mut times = Vec::new();
+        while let Some(next) = reader.next_transaction()? {
+            reader.copy(&next, &mut io::sink())?;
+            times.push(next.committed_at);
+        }
+        Ok(times)
+    })
+    .await
+}
+
+/// Damage or a missing key after the target must not prevent a restore.
+fn if_readable<T>(result: Result<T, BackupError>) -> Result<Option<T>, BackupError> {
+    match result {
+        Ok(value) => Ok(Some(value)),
+        Err(error @ (BackupError::Store(_) | BackupError::Credentials(_))) => Err(error),
+        Err(error) => {
+            tracing::warn!(%error, "skipped an unreadable segment in the check of commit times");
+            Ok(None)
+        }
+    }
+}
