@@ -32,6 +32,8 @@ use crate::pass::{self, PassCounter};
 
 /// The longest that one request may block a watch, unless reads are slow. Lookups run concurrently.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
+/// Outlasts the slowest admission webhook, and bounds the number of repairs in flight.
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(35);
 
 type Labels = BTreeMap<String, String>;
 
@@ -62,7 +64,14 @@ impl LabelRepairer {
     /// Looks up an object that a watch reports as deleted or relabeled, and restores the labels of
     /// its cached version `before`. A standby only reads; its watch will deliver the leader's
     /// repair.
-    pub async fn look_up<K: Namespaced>(&self, before: Arc<K>) -> LiveLookup {
+    pub async fn look_up<K: Namespaced + Send + Sync + 'static>(
+        &self,
+        before: Arc<K>,
+    ) -> LiveLookup {
+        // A deletion cannot be undone, so a read would give the same result.
+        if before.meta().deletion_timestamp.is_some() {
+            return LiveLookup::Deleted;
+        }
         let key = key_by_label(before.as_ref()).unwrap_or_else(|| ClusterKey {
             namespace: before.namespace().unwrap_or_default(),
             name: String::new(),
@@ -97,7 +106,11 @@ impl LabelRepairer {
         result
     }
 
-    async fn fetch_and_repair<K: Namespaced>(&self, before: &K, may_write: MayWrite) -> LiveLookup {
+    async fn fetch_and_repair<K: Namespaced + Send + Sync + 'static>(
+        &self,
+        before: &K,
+        may_write: MayWrite,
+    ) -> LiveLookup {
         let name = before.name_any();
         let namespace = before.namespace().unwrap_or_default();
         let api: Api<K> = Api::namespaced(self.client.clone(), &namespace);
@@ -122,23 +135,28 @@ impl LabelRepairer {
         if may_write == MayWrite::No || self.term.check().is_err() || throttle.is_some() {
             return LiveLookup::Unknown;
         }
-        let restoring = restore_labels(&api, &live, before.labels());
-        let Ok(restored) = timeout(LOOKUP_TIMEOUT, restoring).await else {
-            return LiveLookup::Unknown;
-        };
-        match restored {
-            Ok(event) => {
-                let cluster = cluster_reference(before, namespace);
-                if let Some(event) = event {
-                    self.events.publish(&cluster, event);
+        let (labels, events) = (before.labels().clone(), self.events.clone());
+        let cluster = cluster_reference(before, namespace);
+        let repair = async move {
+            match timeout(REPAIR_TIMEOUT, restore_labels(&api, &live, &labels)).await {
+                Ok(Ok(event)) => {
+                    if let Some(event) = event {
+                        events.publish(&cluster, event);
+                    }
+                    return LiveLookup::Exists;
                 }
-                LiveLookup::Exists
+                Ok(Err(error)) => tracing::warn!(name, %error, "failed to restore identity labels"),
+                Err(error) => tracing::warn!(name, %error, "failed to restore identity labels"),
             }
-            Err(error) => {
-                tracing::warn!(name, %error, "failed to restore identity labels");
-                LiveLookup::Unknown
-            }
-        }
+            LiveLookup::Unknown
+        };
+        // A slow patch continues without blocking the watch. It names the resource version, so at
+        // most one of its repetitions takes effect.
+        let result = timeout(LOOKUP_TIMEOUT, tokio::spawn(repair.in_current_span())).await;
+        result
+            .ok()
+            .and_then(Result::ok)
+            .unwrap_or(LiveLookup::Unknown)
     }
 }
 

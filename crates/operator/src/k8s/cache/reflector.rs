@@ -75,6 +75,8 @@ pub async fn run_reflector<K>(
             event = next_event => event,
             _ = retry_timer.tick(), if !reflector.unconfirmed.is_empty() => {
                 reflector.retry_lookups().await.into_iter().for_each(&on_change);
+                // Slow lookups must leave time for the events.
+                retry_timer.reset();
                 continue;
             }
         };
