@@ -67,15 +67,24 @@ pub struct InstanceReport {
 
 /// All conditions, in a fixed order. Those about a source exist only on a standby.
 pub fn conditions(observed: &Observed, judgement: &Judgement) -> Vec<Condition> {
+    let [ready, available] = serving_conditions(observed, judgement);
     let mut all = vec![
-        ready_condition(observed, judgement),
-        available_condition(observed, judgement),
+        ready,
+        available,
         healthy_condition(judgement),
         durable_condition(observed),
         failover_possible_condition(observed),
     ];
     all.extend(source::conditions(observed));
     all
+}
+
+/// `Ready` and `Available`.
+pub fn serving_conditions(observed: &Observed, judgement: &Judgement) -> [Condition; 2] {
+    [
+        ready_condition(observed, judgement),
+        available_condition(observed, judgement),
+    ]
 }
 
 fn condition(

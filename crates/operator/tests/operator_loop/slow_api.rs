@@ -89,6 +89,30 @@ async fn primary_is_replaced_while_every_write_takes_three_seconds() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn slow_change_of_primary_reports_its_outage() {
+    let kill: fn(&TestEnv, Ordinal) = |env, it| env.with_model("shop", |m| m.kill_mysqld(it));
+    let switch_over: fn(&TestEnv, Ordinal) = |env, _| {
+        env.api.change("mysqlclusters", "shop", |shop| {
+            shop["metadata"]["annotations"][manifests::labels::SWITCHOVER] = json!("r-1");
+        });
+    };
+    // The step of the first record that is written after writes have stopped.
+    for (fault, step) in [(kill, "Fencing"), (switch_over, "Promoting")] {
+        let (env, _operators, primary) = healthy_cluster(80).await;
+        delay(&env, 3, is_write);
+        env.advance(Duration::from_secs(30)).await;
+        fault(&env, primary);
+        let is_recorded = |env: &TestEnv| env.status("shop")["ha"]["transition"]["step"] == step;
+        env.wait_until(step, WAIT_TIMEOUT, is_recorded).await;
+        let statuses =
+            || ["Available", "Ready"].map(|it| env.condition("shop", it)["status"].clone());
+        assert_eq!(statuses(), ["False"; 2], "{step}");
+        env.wait_until("a recovery", WAIT_TIMEOUT, |_| statuses() == ["True"; 2])
+            .await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn slow_pod_writes_succeed_and_delay_neither_promotion_nor_status() {
     for seconds in [10, 30] {
         let (env, _operators, primary) = healthy_cluster(81).await;
@@ -134,16 +158,51 @@ async fn slow_pod_deletion_is_cancelled_when_no_longer_planned() {
 async fn deleted_pod_is_recreated_while_reads_are_slow_too() {
     let (env, _operators, primary) = healthy_cluster(83).await;
     delay(&env, 3, |_| true);
+    replace_replica_pod(&env, primary).await;
+}
+
+async fn replace_replica_pod(env: &TestEnv, primary: Ordinal) {
     let name = format!("shop-{}", (primary.0 + 1) % 3);
     let uid = |env: &TestEnv| {
         let pod = env.api.get("pods", NAMESPACE, &name);
         pod.map(|pod| pod["metadata"]["uid"].clone())
     };
-    let before = uid(&env);
+    let before = uid(env);
     env.api.delete("pods", &name);
     let is_recreated = |env: &TestEnv| uid(env).is_some() && uid(env) != before;
     env.wait_until("a new Pod", WAIT_TIMEOUT, is_recreated)
         .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn graceful_deletion_of_a_pod_needs_no_read() {
+    let (env, _operators, primary) = healthy_cluster(85).await;
+    // A watch waits for such reads one after another, so a drain would stall the whole cache.
+    env.api.set_faults(Some(Box::new(|call| {
+        let reads_pod = !call.is_write() && call.plural == "pods" && !call.name.is_empty();
+        reads_pod.then_some(Fault::Hang)
+    })));
+    replace_replica_pod(&env, primary).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn identity_label_is_restored_while_pod_writes_are_slow() {
+    const LABEL: &str = "app.kubernetes.io/managed-by";
+    for seconds in [3, 10] {
+        let (env, _operators, _) = healthy_cluster(86).await;
+        delay(&env, seconds, is_pod_write);
+        env.api.change("pods", "shop-0", |pod| {
+            pod["metadata"]["labels"][LABEL] = json!("other");
+        });
+        let is_restored = |env: &TestEnv| {
+            let pod = env.api.get("pods", NAMESPACE, "shop-0").unwrap();
+            pod["metadata"]["labels"][LABEL] != "other"
+        };
+        env.wait_until("the label", WAIT_TIMEOUT, is_restored).await;
+        env.advance(Duration::from_mins(1)).await;
+        assert_eq!(env.deleted(), [""; 0]);
+        assert_idle(&env).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

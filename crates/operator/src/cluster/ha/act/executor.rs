@@ -29,6 +29,7 @@ use crate::model::validated_spec::ValidatedSpec;
 /// How long an action continues after it has left the plan. A watch can show its effect before its
 /// response arrives, and its Event needs the response.
 const CANCEL_DELAY: Duration = Duration::from_secs(1);
+const SLOW_RECORD_WRITE: Duration = Duration::from_secs(1);
 
 pub(in crate::cluster::ha) struct FinishedAction {
     /// The decision of the pass that started the action.
@@ -64,6 +65,7 @@ pub(in crate::cluster::ha) struct ActionExecutor {
     slow: Vec<SlowAction>,
     /// The latest failure of each planned action, which stays in the status during a slow retry.
     failures: Vec<(Action, String)>,
+    was_record_write_slow: bool,
 }
 
 impl ActionExecutor {
@@ -97,6 +99,7 @@ impl ActionExecutor {
                 context: cluster.context.clone(),
                 client: cluster.client.clone(),
                 valid_spec: resources.valid_spec.clone(),
+                was_record_write_slow: self.was_record_write_slow,
                 first_pvcs: first_pvcs.clone(),
                 decision: decision.clone(),
                 action: action.clone(),
@@ -150,6 +153,10 @@ impl ActionExecutor {
     }
 
     pub(crate) fn record_result(&mut self, decision: &PassDecision, executed: &ExecutedAction<'_>) {
+        if matches!(executed.action, Action::WriteRecord(_)) {
+            self.was_record_write_slow =
+                executed.finished_at - executed.started_at >= SLOW_RECORD_WRITE;
+        }
         self.failures.retain(|(it, _)| it != executed.action);
         if executed.result.is_err()
             && let Some(failure) = action_event(&decision.observed, executed)
@@ -191,6 +198,7 @@ struct Job {
     context: Arc<Context>,
     client: Client,
     valid_spec: Option<Arc<ValidatedSpec>>,
+    was_record_write_slow: bool,
     first_pvcs: Arc<OnceCell<()>>,
     decision: Arc<PassDecision>,
     action: Action,
@@ -206,6 +214,7 @@ impl Job {
             judgement: &self.decision.judgement,
             agents,
             valid_spec: self.valid_spec.as_deref(),
+            was_record_write_slow: self.was_record_write_slow,
         };
         let started_at = Instant::now();
         let result = Box::pin(execute_action(&ctx, &self.action, &self.first_pvcs)).await;

@@ -29,6 +29,7 @@ use wire::CommandOutcome;
 
 use super::error::ActionError;
 use super::observe::labels_for_role;
+use super::status::with_serving_conditions;
 use crate::agents::{AgentClient, AgentPool, AgentRequestError, AgentSnapshot};
 use crate::cluster::endpoints::FallbackEndpointSlice;
 use crate::cluster::{label_repair, role_labels};
@@ -61,6 +62,8 @@ pub(super) struct ActionContext<'a> {
     /// `None` for an action that may outlast its pass.
     pub agents: Option<&'a AgentPool>,
     pub valid_spec: Option<&'a ValidatedSpec>,
+    /// Whether the API server delayed the previous write of the HA record.
+    pub was_record_write_slow: bool,
 }
 
 pub(super) struct ExecutedAction<'a> {
@@ -142,14 +145,22 @@ async fn write_record(
     let Some(patch) = merge_patch(&from, &to) else {
         return Ok(ActionOutcome::Applied);
     };
-    // Full status updates are deferred during a failover. Include the situation here so that it
-    // does not show the state before the failover.
+    // Full status updates are deferred during a failover, and a slow one is cancelled for this
+    // write. Include what would otherwise keep showing an earlier state.
     let Judgement { situation, why } = ctx.judgement;
-    let status = if *situation == Situation::FailingOver {
+    let is_failing_over = *situation == Situation::FailingOver;
+    let mut status = if is_failing_over {
         json!({"ha": patch, "situation": situation.as_str(), "why": why})
     } else {
         json!({"ha": patch})
     };
+    if is_failing_over || ctx.was_record_write_slow {
+        status["conditions"] = json!(with_serving_conditions(
+            ctx.cluster,
+            ctx.observed,
+            ctx.judgement
+        ));
+    }
     let patch = json!({
         "metadata": {"resourceVersion": ctx.cluster.resource_version()},
         "status": status,

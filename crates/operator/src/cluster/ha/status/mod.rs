@@ -17,7 +17,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition as KubeCondition,
 use k8s_openapi::jiff::Timestamp;
 use katazuke_core::conditions::{self, Condition, InstanceReport};
 use katazuke_core::observed::{ClientAccess, OperatingMode, Role, Seen, UnusedPvc};
-use katazuke_core::{Observed, Plan, Situation, pending_scale_down_reason, retention_seconds};
+use katazuke_core::{
+    Judgement, Observed, Plan, Situation, pending_scale_down_reason, retention_seconds,
+};
 use kube::api::Patch;
 use kube::{Api, Client, ResourceExt};
 use manifests::FieldManager;
@@ -171,26 +173,38 @@ pub(super) fn invalid_record_status(
         condition("FailoverPossible", Some(false)),
     ];
     for condition in &overrides {
-        let updated = to_kube_condition(
-            condition,
-            &previous.conditions,
-            previous.observed_generation,
-            now,
-        );
-        match status
-            .conditions
-            .iter_mut()
-            .find(|previous| previous.type_ == condition.kind)
-        {
-            Some(previous) => *previous = updated,
-            None => status.conditions.push(updated),
-        }
+        set_condition(&mut status, condition, now);
     }
     status.situation = Some(RECORD_UNREADABLE.to_owned());
     status.why = Some(why);
     status.disruption = None;
     status.backup_state = Some(BACKUP_STATE_UNKNOWN.to_owned());
     status
+}
+
+/// The stored conditions, with `Available` and `Ready` updated.
+pub(super) fn with_serving_conditions(
+    cluster: &MySQLCluster,
+    observed: &Observed,
+    judgement: &Judgement,
+) -> Vec<KubeCondition> {
+    let mut status = cluster.status.clone().unwrap_or_default();
+    let [ready, available] = conditions::serving_conditions(observed, judgement);
+    set_condition(&mut status, &available, &now());
+    // Only a full status knows of everything that keeps `Ready` from being True.
+    if available.status != Some(true) {
+        set_condition(&mut status, &ready, &now());
+    }
+    status.conditions
+}
+
+fn set_condition(status: &mut MySQLClusterStatus, condition: &Condition, now: &Time) {
+    let all = &mut status.conditions;
+    let updated = to_kube_condition(condition, all, status.observed_generation, now);
+    match all.iter_mut().find(|it| it.type_ == condition.kind) {
+        Some(previous) => *previous = updated,
+        None => all.push(updated),
+    }
 }
 
 /// Patches the status if it differs from `base`, and returns the updated MySQLCluster.
