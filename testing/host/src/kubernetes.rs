@@ -8,6 +8,8 @@ use super::{HostError, Progress, conda_environment, has_micromamba};
 pub const KUBERNETES_VARIABLE: &str = "KATAZUKE_KUBERNETES";
 /// Its value for the oldest version that Katazuke supports.
 pub const OLDEST_KUBERNETES: &str = "1.32";
+/// If this environment variable is set, the local cluster keeps the default timers of Kubernetes.
+pub const DEFAULT_TIMERS_VARIABLE: &str = "KATAZUKE_DEFAULT_TIMERS";
 
 /// The conda-forge packages. `kubernetes-server` includes the kubelet and kube-proxy.
 pub(super) const DEFAULT_PACKAGES: [&str; 4] = [

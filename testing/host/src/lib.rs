@@ -26,7 +26,9 @@ pub use error::{HostError, MICROMAMBA_INSTALLATION, format_error_chain};
 pub use go::{GO_UNOPTIMIZED, LocalKube, download_go_modules, go_command, local_kube};
 pub use go_toolchain::command_with_go;
 pub use kernel::prepare_kernel;
-pub use kubernetes::{KUBERNETES_VARIABLE, OLDEST_KUBERNETES, prebuilt_kubernetes};
+pub use kubernetes::{
+    DEFAULT_TIMERS_VARIABLE, KUBERNETES_VARIABLE, OLDEST_KUBERNETES, prebuilt_kubernetes,
+};
 pub use node::node_modules;
 pub use packages::{download_package, ensure_packages, ensure_programs, unpack_package};
 pub use paths::{build_if_missing, cache_folder, current_executable, project_root};

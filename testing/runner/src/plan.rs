@@ -283,7 +283,12 @@ fn full(tier: Tier) -> Vec<Step> {
             step("database in use", 60, e2e(&["in_use::"], 1)),
             step("comparison and repair", 30, e2e(&["consistency::"], 1)),
             step("restricted platforms and TLS", 30, e2e(&["platform::"], 1)),
-            step("admission webhooks", 15, e2e(&["webhooks::"], 1)),
+            step("guarded platform", 40, default_timers(&["guarded::"])),
+            step(
+                "container limits and kills",
+                20,
+                default_timers(&["containers::"]),
+            ),
             step("password and CA rotation", 20, e2e(&["rotation::"], 1)),
             step("log space and storage changes", 40, e2e(&["storage::"], 1)),
             step("backup and restore", 60, e2e(&["backup::"], 1)),
@@ -379,6 +384,10 @@ fn e2e(filters: Filters, threads: u8) -> Action {
 /// End-to-end tests under the production profile.
 fn production(filters: Filters) -> Action {
     tests("e2e", filters, 1, Fixture::Cluster("production"))
+}
+
+fn default_timers(filters: Filters) -> Action {
+    tests("e2e", filters, 1, Fixture::ClusterWithDefaultTimers)
 }
 
 #[cfg(test)]

@@ -5,7 +5,8 @@ use std::process::{Command, Stdio};
 
 use cargo_metadata::MetadataCommand;
 use host::{
-    KUBERNETES_VARIABLE, OLDEST_KUBERNETES, Progress, conda_mysql, go_command, project_root, run,
+    DEFAULT_TIMERS_VARIABLE, KUBERNETES_VARIABLE, OLDEST_KUBERNETES, Progress, conda_mysql,
+    go_command, project_root, run,
 };
 
 use crate::MYSQL_VARIABLE;
@@ -75,9 +76,12 @@ pub(super) enum Fixture {
     /// A new local cluster, so that a failed step cannot affect the next one. The tests run under
     /// this value of `KATAZUKE_PROFILE`.
     Cluster(&'static str),
+    /// A new local cluster with the default timers of Kubernetes, under the production profile.
+    ClusterWithDefaultTimers,
 }
 
 const CLUSTER_TIMEOUT_MINUTES: u64 = 20;
+const PROFILE_VARIABLE: &str = "KATAZUKE_PROFILE";
 
 impl Step {
     pub(super) fn run(&self, mysql: &str, on_failure: OnFailure) -> Result<(), StepError> {
@@ -158,12 +162,18 @@ impl Tests {
                 command.env("KATAZUKE_MYSQL_9_7_ROOT", mysql_root("9.7")?);
                 run_with_timeout(with_mysqld(&mut command, mysql)?, minutes)
             }
-            Fixture::Cluster(profile) => {
-                command.env(MYSQL_VARIABLE, mysql);
-                command.env("KATAZUKE_PROFILE", profile);
-                run_with_timeout(&mut xtask("cluster up --fresh")?, CLUSTER_TIMEOUT_MINUTES)?;
-                let result = run_with_timeout(command.arg("--nocapture"), minutes);
-                result.and(cluster_down())
+            Fixture::Cluster(profile) => run_on_cluster(
+                &mut command,
+                &[(MYSQL_VARIABLE, mysql), (PROFILE_VARIABLE, profile)],
+                minutes,
+            ),
+            Fixture::ClusterWithDefaultTimers => {
+                let variables = [
+                    (MYSQL_VARIABLE, mysql),
+                    (PROFILE_VARIABLE, "production"),
+                    (DEFAULT_TIMERS_VARIABLE, "1"),
+                ];
+                run_on_cluster(&mut command, &variables, minutes)
             }
         }
     }
@@ -173,6 +183,17 @@ impl Tests {
     fn command(&self) -> Command {
         cargo(&format!("test --workspace --test {} --", self.target))
     }
+}
+
+fn run_on_cluster(
+    tests: &mut Command,
+    variables: &[(&str, &str)],
+    minutes: u64,
+) -> Result<(), StepError> {
+    let mut up = xtask("cluster up --fresh")?;
+    run_with_timeout(up.envs(variables.iter().copied()), CLUSTER_TIMEOUT_MINUTES)?;
+    tests.envs(variables.iter().copied()).arg("--nocapture");
+    run_with_timeout(tests, minutes).and(cluster_down())
 }
 
 /// Builds nothing, so that it also works when the source tree no longer compiles.

@@ -51,7 +51,7 @@ pub(crate) fn backed_up_cluster(test: &str, replicas: u32) -> ClusterFixture {
     cluster
 }
 
-fn back_up(cluster: &ClusterFixture, replicas: u32, store: &Value) {
+pub(crate) fn back_up(cluster: &ClusterFixture, replicas: u32, store: &Value) {
     apply_credentials(cluster, SECRET_ACCESS_KEY);
     cluster.apply_spec(&json!({"replicas": replicas, "backup": {"store": store}}));
     cluster.wait_until_healthy();

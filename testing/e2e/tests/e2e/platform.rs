@@ -66,7 +66,7 @@ fn customized_spec() -> Value {
     })
 }
 
-fn wait_for_writes(cluster: &ClusterFixture, writer: &mut Writer) {
+pub(crate) fn wait_for_writes(cluster: &ClusterFixture, writer: &mut Writer) {
     let mut acknowledged = || writer.history().unwrap().acknowledged_writes().count();
     let target = acknowledged() + 50;
     cluster.wait_until("writes to be acknowledged", |_| acknowledged() >= target);

@@ -14,6 +14,7 @@ use super::layout::{
     API_ON_HOST, CONTROL_PLANE, CONTROL_PLANE_ADDRESS, Layout, POD_RANGE, SERVICE_RANGE,
 };
 use super::process::{self, NetworkNamespace, ProcessSpec, RestartPolicy};
+use super::timers::Timers;
 
 const ETCD_URL: &str = "http://127.0.0.1:2379";
 const ETCD_PEER_URL: &str = "http://127.0.0.1:2380";
@@ -21,12 +22,6 @@ const ETCD_PEER_URL: &str = "http://127.0.0.1:2380";
 pub(super) const API_SERVER_PROCESS: &str = API_SERVER;
 pub(super) const ETCD_PROCESS: &str = "etcd";
 pub(super) const DNS_PROCESS: &str = "coredns";
-
-/// Time until a node becomes NotReady. With less, an API server restart on a loaded machine would
-/// mark all nodes NotReady.
-const NODE_GRACE_SECONDS: u8 = 20;
-/// Pods of a node that is NotReady are evicted after this.
-const TOLERATION_SECONDS: u8 = 30;
 
 /// Logs metadata only, except for deletions, whose UID precondition tests check.
 const AUDIT_POLICY: &str = "apiVersion: audit.k8s.io/v1
@@ -161,7 +156,6 @@ pub(super) fn common_api_server_args(layout: &Layout, etcd_url: &str) -> Vec<OsS
 }
 
 fn api_server_args(layout: &Layout) -> Vec<OsString> {
-    let toleration = TOLERATION_SECONDS.to_string();
     let mut arguments = common_api_server_args(layout, ETCD_URL);
     arguments.extend([
         flag("advertise-address", CONTROL_PLANE_ADDRESS.to_string()),
@@ -178,19 +172,18 @@ fn api_server_args(layout: &Layout) -> Vec<OsString> {
         flag("kubelet-preferred-address-types", "InternalIP"),
         flag("kubelet-client-certificate", layout.certificate(ADMIN)),
         flag("kubelet-client-key", layout.key(ADMIN)),
-        flag("default-not-ready-toleration-seconds", &toleration),
-        flag("default-unreachable-toleration-seconds", &toleration),
         flag("audit-policy-file", layout.config("audit-policy.yaml")),
         flag("audit-log-path", layout.audit_log()),
         flag("audit-log-format", "json"),
         // Megabytes; a test that counts writes must not meet a rotated log.
         flag("audit-log-maxsize", "4096"),
     ]);
+    arguments.extend(os_strings(Timers::from_env().api_server_flags));
     arguments
 }
 
 fn controller_manager_args(layout: &Layout) -> Vec<OsString> {
-    vec![
+    let mut arguments = vec![
         flag("kubeconfig", layout.kubeconfig_of(CONTROLLER_MANAGER)),
         flag(
             "service-account-private-key-file",
@@ -203,12 +196,9 @@ fn controller_manager_args(layout: &Layout) -> Vec<OsString> {
         flag("leader-elect", "false"),
         flag("kube-api-qps", "200"),
         flag("kube-api-burst", "400"),
-        flag("node-monitor-period", "2s"),
-        flag(
-            "node-monitor-grace-period",
-            format!("{NODE_GRACE_SECONDS}s"),
-        ),
-    ]
+    ];
+    arguments.extend(os_strings(Timers::from_env().controller_manager_flags));
+    arguments
 }
 
 fn scheduler_args(layout: &Layout) -> Vec<OsString> {

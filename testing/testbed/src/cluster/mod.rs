@@ -33,6 +33,7 @@ mod registry;
 mod simulated_pods;
 mod teardown;
 mod temporary;
+mod timers;
 mod up;
 
 pub use audit::{AuditDeletion, AuditEvent, AuditLog, AuditPreconditions};

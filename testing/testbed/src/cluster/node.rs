@@ -12,6 +12,7 @@ use super::certificates::{CA, PROXY};
 use super::cgroup;
 use super::layout::{DNS_SERVICE_ADDRESS, Layout, NodeNumber, POD_RANGE};
 use super::process::{self, NetworkNamespace, ProcessSpec, RestartPolicy};
+use super::timers::Timers;
 use super::up::Artifacts;
 
 const INIT_SCRIPT: &str = include_str!("node-init.sh");
@@ -136,8 +137,7 @@ state = '{folder}/containerd-state'
     )
 }
 
-/// The kubelet configuration. Heartbeats every 5 s suit the 20 s grace period, and a 5 s Pod sync
-/// speeds up volume expansion. Image GC is off because images cannot be pulled again.
+/// The kubelet configuration. Image GC is off because images cannot be pulled again.
 fn kubelet_config(layout: &Layout, node: NodeNumber, folder: &Path) -> String {
     let name = node.name();
     let folder = folder.display();
@@ -160,10 +160,10 @@ clusterDomain: cluster.local
 resolvConf: ''
 evictionHard: {{memory.available: 100Mi, nodefs.available: 1%, imagefs.available: 1%}}
 imageGCHighThresholdPercent: 100
-nodeLeaseDurationSeconds: 20
-syncFrequency: 5s
+{timers}
 maxPods: 250
 ",
+        timers = Timers::from_env().kubelet_config,
         ca = certificate(layout.certificate(CA)),
         crt = certificate(layout.certificate(&name)),
         key = certificate(layout.key(&name)),

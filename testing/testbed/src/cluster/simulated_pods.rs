@@ -23,6 +23,11 @@ impl Cluster {
         for node in self.nodes() {
             replace_route(&node.name(), &[&range, "via", &CLIENT_ADDRESS.to_string()])?;
         }
+        self.socket_on_client_host()
+    }
+
+    /// An unbound socket in the client host's network namespace.
+    pub fn socket_on_client_host(&self) -> Result<TcpSocket, ClusterError> {
         let path = self.client_namespace();
         // setns affects only the calling thread, and a socket stays in its namespace.
         let create = || {
