@@ -20,6 +20,7 @@ use crate::exit::ExitStatus;
 use crate::explain::words::{describe_action, is_action};
 use crate::explain::{self, ExplainResponse};
 use crate::fleet::lifecycle::creation_progress;
+use crate::fleet::runbook::Runbook;
 use crate::text::{self, ColorMode, Severity, format_table, or_dash, printable};
 use crate::timeline::latest_abort;
 
@@ -79,10 +80,9 @@ fn format_status(
              kubectl get deployment --all-namespaces -l app.kubernetes.io/name=katazuke\n"
         );
     };
-    let situation = or_dash(status.situation.as_deref().map(text::cluster_situation));
     let mut text = format!(
         "{name} in {namespace}: {}{}\n",
-        color.colorize(&situation, health_severity(resource)),
+        color.colorize(&headline(resource, status), health_severity(resource)),
         stale_status_note(resource, status)
     );
     let mut line = |label: &str, value: &str| {
@@ -133,7 +133,12 @@ fn format_status(
     match explanation {
         Ok(explanation) => {
             let next = explanation.next.iter().filter(|it| is_action(it));
-            let next = next.map(|it| describe_action(it));
+            let next = next.map(|it| match it.as_str() {
+                "settled" if are_logins_failing(resource) => {
+                    format!("follow the runbook {}", Runbook::LoginsFailing.name())
+                }
+                action => describe_action(action),
+            });
             line("next", &or_dash(Some(&next.collect::<Vec<_>>().join("; "))));
         }
         Err(reason) => line(
@@ -200,7 +205,22 @@ fn paragraph(lines: impl Iterator<Item = String>) -> String {
     text
 }
 
+fn are_logins_failing(resource: &MySQLCluster) -> bool {
+    find_condition(resource, api::LOGINS_SUCCEED).is_some_and(|it| it.status == "False")
+}
+
+/// The situation describes only the instances, which can be healthy while logins fail.
+fn headline(resource: &MySQLCluster, status: &MySQLClusterStatus) -> String {
+    if are_logins_failing(resource) {
+        return "application logins fail".to_owned();
+    }
+    or_dash(status.situation.as_deref().map(text::cluster_situation))
+}
+
 fn health_severity(resource: &MySQLCluster) -> Severity {
+    if are_logins_failing(resource) {
+        return Severity::Error;
+    }
     let is_true = |kind| find_condition(resource, kind).is_some_and(|it| it.status == "True");
     match (is_true("Healthy"), is_true("Available")) {
         (true, _) => Severity::Normal,
@@ -325,6 +345,22 @@ fn format_abnormal_conditions(conditions: &[Condition]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_cluster_with_failing_logins_is_not_called_healthy() {
+        let resource = serde_json::json!({
+            "metadata": {"name": "shop"},
+            "spec": {"image": "mysql:9.7", "storage": {"size": "1Gi"}},
+            "status": {"situation": "Healthy", "conditions": [
+                {"type": "Healthy", "status": "True", "lastTransitionTime": "2027-01-01T00:00:00Z"},
+                {"type": "LoginsSucceed", "status": "False", "lastTransitionTime": "2027-01-01T00:00:00Z"},
+            ]},
+        });
+        let resource: MySQLCluster = serde_json::from_value(resource).unwrap();
+        let status = resource.status.as_ref().unwrap();
+        assert_eq!(headline(&resource, status), "application logins fail");
+        assert!(matches!(health_severity(&resource), Severity::Error));
+    }
 
     #[test]
     fn names_what_a_drain_waits_for() {
