@@ -200,7 +200,7 @@ impl Render for PendingChange {
                 observed.names(pending.iter().copied())
             ),
             Self::AppAccount => {
-                "The application's MySQL account has not been created yet.".to_owned()
+                "The application's MySQL account is being created or updated.".to_owned()
             }
             Self::RecordDelivery => format!(
                 "The primary {primary} has not received status.ha version {} yet.",

@@ -11,7 +11,7 @@ use wire::application::{Logins, State};
 use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, start_healthy_cluster};
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 use crate::images::deleted_instances;
-use crate::secrets::warning_messages;
+use crate::secrets::{has_event, warning_messages};
 use crate::settings::update_spec;
 
 const FAILURE: &str = "New sessions of the application account app fail: ERROR 1203.";
@@ -60,6 +60,10 @@ async fn changed_password_annotates_each_pod_once() {
         env.wait_until("the annotations", timeout, |env| annotated(env) == 2)
             .await;
         assert_idle(&env).await;
+        let secret = env.api.get("secrets", NAMESPACE, "shop-app").unwrap();
+        let uri = format!("mysql://app:new@shop-primary.{NAMESPACE}.svc:3306/app");
+        assert_eq!(secret["data"]["uri"] == encoded(&uri), !is_provided);
+        assert!(!has_event(&env, "FieldPutBack", &[]));
         assert_eq!(deleted_instances(&env), [] as [String; 0]);
     }
 }
@@ -111,6 +115,7 @@ async fn failing_logins_clear_ready_but_neither_fail_over_nor_hold_up_a_restart(
     assert_eq!(conditions(&env), failing);
     let why = env.status("shop")["why"].clone();
     assert!(why.as_str().unwrap().starts_with(FAILURE), "{why}");
+    assert!(has_event(&env, "LoginsFailing", &[FAILURE]));
     assert_idle(&env).await;
     assert_eq!(env.status("shop")["ha"]["epoch"], epoch);
 

@@ -54,7 +54,7 @@ fn patch(env: &TestEnv, name: &str, change: impl FnOnce(&mut Value)) {
     });
 }
 
-fn has_event(env: &TestEnv, reason: &str, words: &[&str]) -> bool {
+pub(crate) fn has_event(env: &TestEnv, reason: &str, words: &[&str]) -> bool {
     let all = event_messages(env, reason);
     all.iter()
         .any(|note| words.iter().all(|word| note.contains(word)))

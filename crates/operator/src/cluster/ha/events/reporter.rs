@@ -21,6 +21,7 @@ use crate::cluster::ha::metrics::ClusterMetrics;
 use crate::cluster::ha::notices::PublishedNotices;
 use crate::cluster::ha::status::now_seconds;
 use crate::context::ResourceReport;
+use crate::events::{ClusterEvent, EventReason};
 
 /// What was last reported. A new leader starts from the stored status.
 #[derive(Default)]
@@ -31,6 +32,7 @@ pub(in crate::cluster::ha) struct EventReporter {
     /// Rollback archive changes that have an event but are not in the status yet.
     archive_changes: BTreeSet<RollbackArchiveChange>,
     source_difference: Option<String>,
+    are_logins_failing: bool,
     notices: PublishedNotices,
 }
 
@@ -129,8 +131,27 @@ impl EventReporter {
             &backup,
         ));
         events.extend(self.notices.update_repairs(observed, notices));
+        events.extend(self.login_failure_event(decision, stored));
         self.situation = Some(judgement.situation);
         events
+    }
+
+    /// Returns an Event when logins begin to fail, which outlasts the condition.
+    fn login_failure_event(
+        &mut self,
+        decision: &PassDecision,
+        stored: Option<&MySQLClusterStatus>,
+    ) -> Option<HaEvent> {
+        let failure = decision.application.failure(&decision.observed);
+        let were_failing = std::mem::replace(&mut self.are_logins_failing, failure.is_some());
+        let failure = failure?;
+        let mut conditions = stored.iter().flat_map(|status| &status.conditions);
+        let is_known = were_failing || conditions.any(|it| it.reason == failure.reason);
+        (!is_known).then(|| HaEvent {
+            instance: None,
+            event: ClusterEvent::new(EventReason::ClusterWarning, failure.message)
+                .with_specific_reason(failure.reason),
+        })
     }
 
     /// Returns each rejected annotation once. A new leader skips those that `status.why` mentions.

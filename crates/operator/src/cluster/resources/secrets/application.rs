@@ -85,11 +85,19 @@ impl AppSecret {
             return user_provided::validate_and_add_ca(client, stored, ca_certificate).await;
         }
         check_ownership(&stored, &own_and_adopted_uids(pass.resource))?;
-        let missing = restorable_keys(cluster, &stored, self.last_known.as_ref());
+        let mut missing = restorable_keys(cluster, &stored, self.last_known.as_ref());
+        // A URI that follows a new password reverts nothing, so it gets no Warning Event.
+        let versions = self.last_known.as_ref().zip(credentials(&stored));
+        let change = versions.filter(|(before, now)| before.password != now.password);
+        let new_uri = change.and_then(|_| missing.remove("uri"));
         repair_secret(pass, valid_spec, &stored, &missing).await?;
+        if let Some(uri) = new_uri {
+            pass.check_write_limit(&*stored, &[".data.uri".to_owned()])?;
+            patch_key(client, cluster, "uri", &uri.0).await?;
+        }
         let trusted = secret_value(&stored, layout::TLS_CA);
         if trusted.as_deref() != Some(ca_certificate) {
-            patch_ca_certificate(client, cluster, ca_certificate).await?;
+            patch_key(client, cluster, layout::TLS_CA, ca_certificate.as_bytes()).await?;
             if trusted.is_some() {
                 let note = format!(
                     "Updated ca.crt in Secret {} to the current CAs of cluster {}. Clients that \
@@ -109,15 +117,16 @@ impl AppSecret {
     }
 }
 
-/// Patches only `ca.crt`, because the user may have edited the other keys.
-async fn patch_ca_certificate(
+/// Patches only one key, because the user may have edited the others.
+async fn patch_key(
     client: &Client,
     cluster: &ValidatedCluster,
-    ca_certificate: &str,
+    key: &str,
+    value: &[u8],
 ) -> Result<(), ReconcileError> {
     let name = names::app_secret(&cluster.name);
     let api: Api<Secret> = Api::namespaced(client.clone(), &cluster.namespace);
-    let patch = json!({"data": {layout::TLS_CA: ByteString(ca_certificate.as_bytes().to_vec())}});
+    let patch = json!({"data": {key: ByteString(value.to_vec())}});
     let params = patch_params(FieldManager::Secrets);
     match api.patch(&name, &params, &Patch::Merge(patch)).await {
         Ok(_) => Ok(()),

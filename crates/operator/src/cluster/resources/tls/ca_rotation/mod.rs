@@ -91,7 +91,8 @@ impl CaRotation {
             }
             Step::AwaitConfirmation => {
                 let message = format!(
-                    "ca.crt has the old and the new CA, and the old CA is still in use. Once \
+                    "The replacement of the CA needs your confirmation. \
+                     ca.crt has the old and the new CA, and the old CA is still in use. Once \
                      every standby and verifying client has loaded ca.crt again, set \
                      spec.tls.caRotationConfirmed to {rotation}."
                 );
