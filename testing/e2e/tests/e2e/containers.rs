@@ -1,6 +1,6 @@
 //! What the kubelet and the kernel do to the mysqld container: kills, restart backoff and limits.
 
-use e2e::{BackgroundClient, ClusterFixture};
+use e2e::{BackgroundClient, ClusterFixture, mysql_image, test_bed};
 use serde_json::{Value, json};
 use testbed::workload::{wall_micros, write_gap};
 
@@ -32,7 +32,12 @@ fn low_memory_limit_and_cpu_throttling_are_named() {
     let cluster = &ClusterFixture::namespace_only("container-limits");
     // Only the container's cgroup tells the agent of a LimitRange.
     apply_default_limits(cluster, &json!({"cpu": "500m", "memory": "512Mi"}));
-    cluster.apply_spec(&json!({"resources": {"limits": null}}));
+    let resource = json!({
+        "apiVersion": format!("{}/{}", api::GROUP, api::VERSION), "kind": api::KIND,
+        "metadata": {"name": cluster.name.name, "namespace": cluster.name.namespace},
+        "spec": {"replicas": 1, "image": mysql_image().reference(), "storage": {"size": "1Gi"}},
+    });
+    test_bed().apply_text(&resource.to_string()).unwrap();
     cluster.wait_until_healthy();
     cluster.wait_for_warning(&["MemoryLimitTooLow", "512", "not from spec.resources"]);
 

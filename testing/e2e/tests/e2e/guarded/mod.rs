@@ -76,7 +76,7 @@ fn with_pod_writes_refused(cluster: &ClusterFixture) {
             status.message().contains("by its ordinal") && status.message().contains(webhook::NAME)
         });
         replace_primary(cluster, |_| {
-            test_bed().switch_over(&cluster.name, "down", None).unwrap()
+            test_bed().switch_over(&cluster.name, "down", None).unwrap();
         });
 
         let pods = cluster.pods();
