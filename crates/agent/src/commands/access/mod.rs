@@ -111,6 +111,7 @@ pub(crate) async fn enable_writes(
         standby::reject_writes(&mut context.session).await?;
     } else {
         context.execute("SET GLOBAL read_only=OFF").await?;
+        standby::resume_scheduler(context).await?;
     }
     context.execute("SET GLOBAL offline_mode=OFF").await?;
     lock(&context.running.state).is_opening_complete = true;

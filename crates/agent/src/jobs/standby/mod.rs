@@ -44,7 +44,7 @@ pub(crate) async fn enter(context: &mut CommandSession<'_>) -> Result<(), Comman
     Ok(())
 }
 
-/// Undoes [`enter`] after a promotion. Refused until the received transactions are applied, unless
+/// Ends replication after a promotion. Refused until the received transactions are applied, unless
 /// the applier has stopped.
 pub(crate) async fn leave(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
     if lock(&context.running.state).source.is_some() {
@@ -52,6 +52,12 @@ pub(crate) async fn leave(context: &mut CommandSession<'_>) -> Result<(), Comman
         channel::remove(context).await?;
         lock(&context.running.state).source = None;
     }
+    Ok(())
+}
+
+/// Must follow the enabling of writes. Under `super_read_only`, an overdue event ends the
+/// scheduler's thread while `event_scheduler` stays ON.
+pub(crate) async fn resume_scheduler(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
     if lock(&context.running.state).is_scheduler_suspended {
         context.execute("SET GLOBAL event_scheduler=ON").await?;
         lock(&context.running.state).is_scheduler_suspended = false;
