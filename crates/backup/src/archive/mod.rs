@@ -9,6 +9,7 @@ mod link;
 mod plan;
 mod round;
 mod standby;
+mod store_clock;
 mod stream;
 mod summary;
 mod tail;

@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use tokio::{sync::watch, time::timeout};
 
 use super::{
+    store_clock::StoreClock,
     stream::BinlogStream,
     writer::{SegmentWriter, publish},
 };
@@ -33,6 +34,7 @@ pub(super) type ArchiveEnd = Option<(SegmentHeader, Series)>;
 
 pub(super) struct ArchiveTail<'a> {
     store: Store,
+    clock: StoreClock,
     published: &'a watch::Sender<ArchiveEnd>,
     pub(super) series: Series,
     end: Option<SegmentHeader>,
@@ -47,6 +49,7 @@ impl<'a> ArchiveTail<'a> {
     pub(super) fn new(store: Store, published: &'a watch::Sender<ArchiveEnd>) -> Self {
         Self {
             store,
+            clock: StoreClock::default(),
             published,
             series: Series::default(),
             end: None,
@@ -116,11 +119,22 @@ impl<'a> ArchiveTail<'a> {
         (self.end, self.needs_reload) = (Some(end), false);
     }
 
+    async fn set_published(&mut self, end: SegmentHeader) {
+        let sequence = end.sequence;
+        self.set_end(end);
+        self.clock.follow(&self.store, sequence).await;
+    }
+
     /// Publishes a segment without transactions. No segment may be open.
-    pub(super) async fn publish_empty(&mut self, header: SegmentHeader) -> Result<(), BackupError> {
+    pub(super) async fn publish_empty(
+        &mut self,
+        mut header: SegmentHeader,
+    ) -> Result<(), BackupError> {
         let cipher = self.cipher().await?;
         self.needs_reload = true;
-        self.set_end(publish(&self.store, &cipher, header, &[]).await?);
+        header.uploaded_at = Some(self.clock.now());
+        self.set_published(publish(&self.store, &cipher, header, &[]).await?)
+            .await;
         Ok(())
     }
 
@@ -134,7 +148,8 @@ impl<'a> ArchiveTail<'a> {
             return Ok(());
         };
         self.needs_reload = true;
-        self.set_end(writer.finish(complete_until).await?);
+        self.set_published(writer.finish(complete_until, self.clock.now()).await?)
+            .await;
         Ok(())
     }
 

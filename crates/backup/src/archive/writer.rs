@@ -104,7 +104,9 @@ impl SegmentWriter {
     pub(super) async fn finish(
         mut self,
         caught_up_at: Option<Timestamp>,
+        store_time: Timestamp,
     ) -> Result<SegmentHeader, BackupError> {
+        self.header.uploaded_at = Some(store_time);
         let mut inline = Bytes::from(self.encoder.finish().map_err(compression_failed)?);
         let is_large = !self.pieces.is_empty() || inline.len() > PIECE_BYTES;
         if is_large {

@@ -43,6 +43,9 @@ pub(crate) struct SegmentHeader {
     pub(crate) starts_after: Timestamp,
     /// Never decreases from one segment to the next.
     pub(crate) complete_until: Timestamp,
+    /// By the store's clock. Absent in segments of older archivers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) uploaded_at: Option<Timestamp>,
     /// The newest transaction and its commit time, if it was read from the server it originated on.
     pub(crate) last_transaction: Option<(Gtid, Timestamp)>,
     /// The uncompressed size of this segment and all earlier ones. Older archivers reset it.

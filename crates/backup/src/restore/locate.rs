@@ -233,10 +233,9 @@ async fn describe_early_end(
     next_commit: Option<Timestamp>,
 ) -> Result<Option<String>, BackupError> {
     let end = next_commit.unwrap_or(segment.complete_until);
-    // Only the upload time reveals a clock that is still ahead, but a copy of the store loses it.
-    let evidence = if let Some(time) =
-        segments::written_before(store, segment.sequence, end).await?
-    {
+    // Only the upload time reveals a clock that is still ahead, but a copy of the store loses it for
+    // the segments of older archivers.
+    let evidence = if let Some(time) = segments::written_before(store, segment, end).await? {
         format!("the store received it at {time}")
     } else if let Some(missed) = segments::find_missed_commit(store, sizes, segment, target).await?
     {

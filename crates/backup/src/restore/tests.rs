@@ -12,7 +12,7 @@ use crate::{
     catalog::{Backup, Catalog},
     format::{
         manifest::Series,
-        segment::{Body, SegmentHeader, segment_key},
+        segment::{Body, SegmentHeader, read_header, segment_key},
         sha256,
     },
     store::{Store, tests::local_store},
@@ -116,7 +116,7 @@ async fn a_future_time_is_detected_in_a_copied_bucket() {
     for role in [Role::Primary, Role::Standby] {
         for (rounds, sequence) in cases {
             let (_directory, store) = archive(role, rounds).await;
-            for target in [120, 130, 8999] {
+            for target in [110, 120, 130, 8999] {
                 let found = early_end(&store, target).await;
                 assert_eq!(found, Some(cause(sequence)), "{role:?} {rounds:?} {target}");
             }
@@ -130,12 +130,11 @@ async fn a_damaged_segment_does_not_hide_a_future_time() {
     let (_directory, store) = archive(Role::Primary, &rounds).await;
     store.put(&segment_key(1), "x".into()).await.unwrap();
     assert_eq!(early_end(&store, 130).await, Some(cause(2)));
-    assert_eq!(early_end(&store, 101).await, None);
 }
 
 #[tokio::test]
 async fn pauses_small_clock_differences_and_old_commit_times_are_accepted() {
-    let cases: [&[Round<'_>]; 5] = [
+    let cases: [&[Round<'_>]; 4] = [
         // The cluster was stopped.
         &[(&[105, 9000], 9001), (&[9005], 9006)],
         // The new primary's clock is behind.
@@ -144,7 +143,6 @@ async fn pauses_small_clock_differences_and_old_commit_times_are_accepted() {
         &[(&[105, 9000], 9001), (&[50], 9006)],
         // The target precedes the wrong time.
         &[(&[105, 501, 9000, 505], 510)],
-        &[(&[105, 9000], 510), (&[515], 520)],
     ];
     for role in [Role::Primary, Role::Standby] {
         for rounds in cases {
@@ -152,4 +150,16 @@ async fn pauses_small_clock_differences_and_old_commit_times_are_accepted() {
             assert_eq!(early_end(&store, 500).await, None, "{role:?} {rounds:?}");
         }
     }
+}
+
+#[tokio::test]
+async fn a_clock_that_is_still_ahead_is_detected_by_the_recorded_upload_time() {
+    let (_directory, store) = archive(Role::Primary, &[(&[], 9000), (&[], 9060)]).await;
+    assert_eq!(early_end(&store, 9030).await, None);
+    let mut header = read_header(&store, 1).await.unwrap();
+    header.uploaded_at = Some(at(220));
+    let object = header.encode().unwrap();
+    store.put(&segment_key(1), object.into()).await.unwrap();
+    let cause = early_end(&store, 9030).await.unwrap();
+    assert!(cause.ends_with(&format!("the store received it at {}", at(220))));
 }

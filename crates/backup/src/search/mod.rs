@@ -145,7 +145,7 @@ impl SegmentRange {
         // unreadable segment is reported when it is searched.
         if let Some(found) = &end.found
             && !(matches!(
-                segments::written_before(store, found.sequence, found.complete_until).await,
+                segments::written_before(store, found, found.complete_until).await,
                 Ok(None)
             ) && matches!(
                 segments::find_missed_commit(store, &sizes, found, until).await,

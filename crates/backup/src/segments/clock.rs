@@ -19,7 +19,7 @@ use crate::{
 
 const CONCURRENT_HEADERS: usize = 16;
 
-/// A transaction that was committed by a target time, but follows a much later time in the archive.
+/// A transaction that follows a much later time in the archive.
 pub(crate) struct MissedCommit {
     pub(crate) sequence: u64,
     pub(crate) committed_at: Timestamp,
@@ -55,10 +55,9 @@ pub(crate) async fn find_missed_commit(
             committed_at,
         })
     };
-    // The first commit after the correction is the earliest, so it decides.
-    let if_wanted = |commit: MissedCommit| (commit.committed_at <= target).then_some(commit);
+    // Even a commit after the target shows that `end` was really earlier, possibly before the target.
     if let Some(commit) = first_skipped(segment.sequence, rest) {
-        return Ok(if_wanted(commit));
+        return Ok(Some(commit));
     }
     let later: Vec<u64> = sizes
         .range(segment.sequence + 1..)
@@ -79,7 +78,7 @@ pub(crate) async fn find_missed_commit(
             if last_commit_time(&header).is_none_or(is_before_end) {
                 let times = commit_times(store, &header).await?;
                 if let Some(commit) = first_skipped(header.sequence, &times) {
-                    return Ok(if_wanted(commit));
+                    return Ok(Some(commit));
                 }
             }
         }

@@ -10,7 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::{
     BackupError,
-    format::segment::{LOG_DIR, parse_sequence, segment_key, segment_name},
+    format::segment::{LOG_DIR, SegmentHeader, parse_sequence, segment_key, segment_name},
     store::{ListedObject, Store},
 };
 pub(crate) use clock::find_missed_commit;
@@ -96,10 +96,11 @@ pub(crate) async fn is_present(store: &Store, sequence: u64) -> Result<bool, Bac
 /// not show it, because `complete_until` never decreases.
 pub(crate) async fn written_before(
     store: &Store,
-    sequence: u64,
+    segment: &SegmentHeader,
     time: Timestamp,
 ) -> Result<Option<Timestamp>, BackupError> {
-    let written_at = store.written_at(&segment_key(sequence)).await?;
+    let modified_at = store.written_at(&segment_key(segment.sequence)).await?;
+    let written_at = modified_at.into_iter().chain(segment.uploaded_at).min();
     Ok(written_at.filter(|it| time.duration_since(*it) > CLOCK_SKEW))
 }
 
