@@ -151,13 +151,15 @@ fn prepare_for_writes(
             .extend(others.filter(is_allowed_during_promotion));
         return steps;
     }
-    if !members_suffice {
+    let can_open = attached_ackers(observed).len() >= record.k as usize
+        && is_fully_replicated(observed, server);
+    // Commands wait for a write of the record, so further replicas join after writes are enabled.
+    if !members_suffice && (!can_open || record.k == 0) {
         steps.set_record(join::admit_replica(observed));
         steps.set_record(record_for_blocked_replicas(observed));
     }
     steps.extend(replica_steps);
-    if attached_ackers(observed).len() >= record.k as usize && is_fully_replicated(observed, server)
-    {
+    if can_open {
         steps.send(
             observed,
             primary.ordinal,

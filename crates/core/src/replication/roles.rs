@@ -3,7 +3,7 @@
 //! The exceptions exist because kube-proxy applies one change immediately and delays the next by a
 //! second (`minSyncPeriod`). To keep that second out of the write downtime:
 //!
-//! - A primary with a reachable agent keeps its label while it rejects logins, until it serves
+//! - A primary keeps its label while it rejects logins or its container is killed, until it serves
 //!   again or its successor is labeled.
 //! - A replica keeps its label for `silenceSeconds` after losing its source.
 //! - The successor is labeled before it accepts writes.
@@ -97,7 +97,13 @@ fn desired_role(
     match current {
         None => None,
         Some(Role::Primary | Role::Promoted) => {
-            (is_primary && !observed.record.is_replacing_primary()).then_some(Role::Primary)
+            let is_killed = instance.pod.present().is_some_and(|pod| pod.killed);
+            let keeps = if is_killed {
+                keeps_primary_label(observed, ordinal)
+            } else {
+                is_primary && !observed.record.is_replacing_primary()
+            };
+            keeps.then_some(Role::Primary)
         }
         Some(Role::Replica) => {
             let brief = failure.milliseconds < observed.spec.silence_milliseconds;

@@ -72,8 +72,8 @@ async fn primary_is_replaced_while_every_write_takes_three_seconds() {
     for (name, fault, delayed_for, limit) in [
         // Three writes in sequence: two of the HA record, and the role label.
         ("deleted", delete, 30, 12),
-        // The other instances may lack the last transaction. Admitting each takes another write.
-        ("killed", kill, 30, 18),
+        // The other instances may lack the last transaction. Admitting one takes another write.
+        ("killed", kill, 30, 15),
         // The leader also loses its term once, with the write that is in flight.
         ("deleted", delete, 0, 16),
     ] {
