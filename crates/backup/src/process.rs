@@ -85,7 +85,9 @@ async fn run(command: &Command) -> ExitCode {
         }
         Command::Create(options) => {
             let job = Box::pin(crate::create(options, &progress));
-            run_job(&options.pod, &progress, job, JobResult::BackedUp).await
+            let code = run_job(&options.pod, &progress, job, JobResult::BackedUp).await;
+            crate::create::scratch::clean(&options.scratch_dir).await;
+            code
         }
         Command::Restore(options) => {
             let job = Box::pin(crate::restore(options, &progress));

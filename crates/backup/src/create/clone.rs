@@ -52,7 +52,7 @@ pub(super) async fn clone_donor<'a>(
     arguments.push(format!("--clone-valid-donor-list={donor}"));
     let [recipient, workspace] = ["recipient", "copy"].map(|name| Workspace {
         options: &options.mysqld,
-        directory: super::work_dir(options).join(name),
+        directory: super::scratch::work_dir(&options.scratch_dir).join(name),
         settings: settings.clone(),
         origin: Some(Origin {
             settings: settings.clone(),

@@ -5,10 +5,11 @@ mod clone;
 mod donors;
 mod large_tables;
 mod retention;
+pub(crate) mod scratch;
 mod storage;
 mod verify;
 
-use std::{path::PathBuf, time::Duration};
+use std::time::Duration;
 
 use gtid::GtidSet;
 use jiff::{SignedDuration, Timestamp};
@@ -43,6 +44,7 @@ pub async fn create(
     options: &CreateOptions,
     progress: &Progress,
 ) -> Result<BackupSummary, BackupError> {
+    let _lock = scratch::acquire(&options.scratch_dir).await?;
     let (storage, catalog) = Storage::prepare(options).await?;
     let job = BackupJob {
         options,
@@ -51,14 +53,10 @@ pub async fn create(
         catalog,
     };
     let result = job.run().await;
-    if let Err(error) = datadir::remove(&work_dir(options)).await {
+    if let Err(error) = datadir::remove(&scratch::work_dir(&options.scratch_dir)).await {
         tracing::warn!(%error, "failed to clean the scratch volume");
     }
     result
-}
-
-fn work_dir(options: &CreateOptions) -> PathBuf {
-    options.scratch_dir.join("backup")
 }
 
 struct BackupJob<'a> {
