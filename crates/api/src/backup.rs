@@ -81,7 +81,7 @@ pub struct ScratchSpec {
     /// Volume size. Defaults to storage.size, or to the size of the largest PVC in use if it has grown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<Quantity>,
-    /// StorageClass. Defaults to storage.storageClassName. If its reclaim policy is Retain, every backup leaves a PersistentVolume behind.
+    /// StorageClass. Defaults to storage.storageClassName. If its reclaim policy is Retain, all backups reuse one PVC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage_class_name: Option<String>,
 }

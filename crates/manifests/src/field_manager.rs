@@ -26,7 +26,7 @@ pub enum FieldManager {
     Config,
     /// PodDisruptionBudgets.
     Disruption,
-    /// The archiver's Deployment, backup and restore Jobs, and MySQLBackups.
+    /// The archiver's Deployment, backup and restore Jobs, the scratch PVC and MySQLBackups.
     Backups,
     /// The proxy's Deployment and NetworkPolicy.
     Proxy,
@@ -266,6 +266,12 @@ pub const OWNED_FIELDS: &[OwnedFields] = &[
         kind: "Job",
         fields: &[META[0], META[1], META[2], ".spec"],
         configured_in: "the MySQLCluster: spec.backup, spec.restore, spec.podTemplate; written only at Job creation",
+    },
+    OwnedFields {
+        manager: FieldManager::Backups,
+        kind: "PersistentVolumeClaim",
+        fields: &[META[0], META[1], META[2], ".spec"],
+        configured_in: "the MySQLCluster: spec.backup.scratch; only the scratch PVC, when a backup starts",
     },
     OwnedFields {
         manager: FieldManager::Backups,

@@ -98,6 +98,11 @@ pub fn backup_job(cluster: &str) -> String {
     format!("{cluster}-backup")
 }
 
+/// PVC that backup Jobs reuse. A replacement takes another number while the old PVC terminates.
+pub fn scratch_pvc(cluster: &str, number: usize) -> String {
+    format!("{cluster}-scratch-{number}")
+}
+
 /// Job that executes `spec.restore`.
 pub fn restore_job(cluster: &str) -> String {
     format!("{cluster}-restore")

@@ -56,7 +56,11 @@ fn objects(cluster: &ValidatedCluster) -> Vec<(FieldManager, Value)> {
 /// The objects that exist only with `spec.backup`.
 fn backup_objects() -> Vec<(FieldManager, Value)> {
     let cluster = backup::tests::with_store(&json!({"url": "pvc://vault"}));
+    let scratch = backup::scratch::Scratch::new(&cluster, cluster.backup.as_ref().unwrap());
+    let pvc = scratch.pvc(&cluster, "shop-scratch-0".into(), "uid-of-archiver".into());
     backup::tests::objects(&cluster)
+        .into_iter()
+        .chain([json!(pvc)])
         .map(|object| {
             if object["kind"] == "Service" {
                 (FieldManager::Services, object)
@@ -64,7 +68,7 @@ fn backup_objects() -> Vec<(FieldManager, Value)> {
                 (FieldManager::Backups, object)
             }
         })
-        .into()
+        .collect()
 }
 
 fn serialized_objects(cluster: &ValidatedCluster) -> String {

@@ -1,11 +1,10 @@
 //! Builds backup and restore Jobs. Each kind has one name per cluster, so the API server rejects a
 //! second Job. A Job runs one Pod once; the operator decides about retries.
 
-use api::{ContainerResources, RestoreSpec, ScratchSpec};
+use api::{ContainerResources, RestoreSpec};
 use k8s_openapi::api::batch::v1::{Job, JobSpec};
 use k8s_openapi::api::core::v1::{
-    EphemeralVolumeSource, PersistentVolumeClaimSpec, PersistentVolumeClaimTemplate,
-    PersistentVolumeClaimVolumeSource, PodAffinity, Volume, VolumeResourceRequirements,
+    PersistentVolumeClaimVolumeSource, PodAffinity, Volume,
     WeightedPodAffinityTerm,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
@@ -13,6 +12,7 @@ use wire::backup::{InstanceDifference, SCRATCH_DIR};
 use wire::layout;
 
 use super::pod::{StoreAccess, named_args, store_node};
+use super::scratch::Scratch;
 use super::{
     ATTEMPT, BACKUP_UID, ValidatedBackup, cluster_argument, differences, ignore_arguments,
     mysql_address, resources,
@@ -43,11 +43,13 @@ pub struct BackupRequest {
     pub replay_seconds: u32,
 }
 
-/// Builds the Job that takes, verifies and prunes backups.
+/// Builds the Job that takes, verifies and prunes backups. Without `scratch_pvc`, its scratch
+/// volume is ephemeral.
 pub fn backup_job(
     cluster: &ValidatedCluster,
     backup: &ValidatedBackup,
     request: &BackupRequest,
+    scratch_pvc: Option<&str>,
     agent_image: &str,
 ) -> Job {
     let spec = &backup.spec;
@@ -80,14 +82,9 @@ pub fn backup_job(
         ),
     ]);
     pod.add_client_certificate(cluster);
-    let ScratchSpec {
-        size,
-        storage_class_name,
-    } = spec.scratch.clone().unwrap_or_default();
-    let size = size.unwrap_or_else(|| cluster.storage.size.clone());
-    let class = storage_class_name.or_else(|| cluster.storage.storage_class_name.clone());
-    let deadline = deadline_seconds(&size) + i64::from(request.replay_seconds);
-    pod.add_volume(mount("scratch", SCRATCH_DIR), scratch_volume(size, class));
+    let scratch = Scratch::new(cluster, backup);
+    let deadline = deadline_seconds(&scratch.size) + i64::from(request.replay_seconds);
+    pod.add_volume(mount("scratch", SCRATCH_DIR), scratch.volume(scratch_pvc));
     let amounts = spec
         .resources
         .clone()
@@ -247,28 +244,6 @@ fn job_spec(mut pod: AuxiliaryPod) -> JobSpec {
         backoff_limit: Some(0),
         template: pod.into_template(),
         ..JobSpec::default()
-    }
-}
-
-/// A generic ephemeral volume, whose PVC Kubernetes deletes with the Pod.
-fn scratch_volume(size: Quantity, storage_class_name: Option<String>) -> Volume {
-    let spec = PersistentVolumeClaimSpec {
-        access_modes: Some(to_strings(["ReadWriteOnce"])),
-        resources: Some(VolumeResourceRequirements {
-            requests: Some([("storage".to_owned(), size)].into()),
-            limits: None,
-        }),
-        storage_class_name,
-        ..PersistentVolumeClaimSpec::default()
-    };
-    Volume {
-        ephemeral: Some(EphemeralVolumeSource {
-            volume_claim_template: Some(PersistentVolumeClaimTemplate {
-                metadata: None,
-                spec,
-            }),
-        }),
-        ..Volume::default()
     }
 }
 

@@ -6,6 +6,7 @@ mod jobs;
 mod pod;
 pub mod predecessor;
 pub(crate) mod resources;
+pub mod scratch;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -21,7 +22,7 @@ pub use archiver::{ArchiverMode, archiver_deployment, archiver_service};
 pub use jobs::{BackupRequest, backup_job, predecessor_job, restore_job};
 pub use pod::{ENCRYPTION_VOLUME, encryption_secret};
 
-/// Label with the cluster's name on archiver, backup and restore Pods.
+/// Label with the cluster's name on archiver, backup and restore Pods, and on scratch PVCs.
 pub const POD_LABEL: &str = "mysql.katazuke.dev/backup";
 pub const ARCHIVER_COMPONENT: &str = Component::Archiver.as_str();
 /// The name of the main container of archiver, backup, restore and proxy Pods.

@@ -61,7 +61,7 @@ fn templates(cluster: &ValidatedCluster) -> [PodTemplateSpec; 3] {
     let backup = cluster.backup.as_ref().unwrap();
     let archiver = archiver_deployment(cluster, backup, ArchiverMode::Running, IMAGE);
     let restore = restore_job(cluster, cluster.restore.as_ref().unwrap(), 0, 1, IMAGE);
-    let backup = backup_job(cluster, backup, &request(), IMAGE);
+    let backup = backup_job(cluster, backup, &request(), None, IMAGE);
     [
         archiver.spec.unwrap().template,
         backup.spec.unwrap().template,
@@ -90,7 +90,7 @@ pub(crate) fn objects(cluster: &ValidatedCluster) -> [Value; 5] {
             IMAGE
         )),
         json!(archiver_service(cluster)),
-        json!(backup_job(cluster, backup, &request(), IMAGE)),
+        json!(backup_job(cluster, backup, &request(), None, IMAGE)),
         json!(restore_job(
             cluster,
             cluster.restore.as_ref().unwrap(),

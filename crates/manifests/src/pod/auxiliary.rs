@@ -50,10 +50,7 @@ impl AuxiliaryPod {
         spec.subdomain = None;
         spec.termination_grace_period_seconds = Some(TERMINATION_GRACE_SECONDS);
         let mut labels = image_check::labels_without_anti_affinity(cluster);
-        labels.extend(selector_labels(&cluster.name, component));
-        labels.insert(labels::MANAGED_BY.to_owned(), labels::KATAZUKE.to_owned());
-        labels.insert(labels::CLUSTER_UID.to_owned(), cluster.uid.clone());
-        labels.insert(VELERO_EXCLUDE.to_owned(), "true".to_owned());
+        labels.extend(auxiliary_labels(cluster, component));
         let container = Container {
             name: backup::CONTAINER.to_owned(),
             ports: Some(vec![pod::port(PORT_PROBES, layout::PROBE_PORT)]),
@@ -126,6 +123,15 @@ impl AuxiliaryPod {
             spec: Some(self.spec),
         }
     }
+}
+
+/// The operator's labels on these Pods and on a scratch PVC.
+pub(crate) fn auxiliary_labels(cluster: &ValidatedCluster, component: Component) -> Labels {
+    let mut labels = selector_labels(&cluster.name, component);
+    labels.insert(labels::MANAGED_BY.to_owned(), labels::KATAZUKE.to_owned());
+    labels.insert(labels::CLUSTER_UID.to_owned(), cluster.uid.clone());
+    labels.insert(VELERO_EXCLUDE.to_owned(), "true".to_owned());
+    labels
 }
 
 /// The labels of a Deployment or Job.

@@ -11,6 +11,7 @@ use katazuke_core::record::Ordinal;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use kube::{Api, ResourceExt};
 use manifests::backup::predecessor::{self, effective_restore};
+use manifests::backup::scratch::Scratch;
 use manifests::backup::{self, BackupRequest};
 use manifests::{FieldManager, ValidatedCluster};
 use serde_json::json;
@@ -19,6 +20,7 @@ use wire::backup::{DONOR_DIFFERS, KEY_MISSING, RESTORE_INEXACT};
 use super::job::ObservedJob;
 use super::record_status;
 use super::restore::{awaits_restore, first_generation};
+use super::scratch::{SchedulingFailure, ScratchPvcs};
 use crate::context::Context;
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::Namespaced;
@@ -51,12 +53,14 @@ pub(super) enum Step {
         uid: String,
     },
     StartBackupJob(BackupRequest),
+    /// Deletes the reused scratch PVC if it may have caused the failure.
+    UnpinScratchPvc(SchedulingFailure),
     CreateFirstPvc,
     /// Until a predecessor is selected, this starts the Job that selects it.
     StartRestoreJob {
         attempt: u32,
     },
-    /// Also deletes the Job's Pod and scratch volume.
+    /// Also deletes the Job's Pod and its ephemeral volumes.
     DeleteJob {
         name: String,
         uid: String,
@@ -112,7 +116,7 @@ impl StepError {
     }
 }
 
-fn api_error(operation: String) -> impl FnOnce(kube::Error) -> StepError {
+pub(super) fn api_error(operation: String) -> impl FnOnce(kube::Error) -> StepError {
     |source| StepError::Api {
         operation,
         source: Box::new(source),
@@ -173,6 +177,7 @@ impl StepExecutor<'_> {
             }
             Step::DeleteRecord { name, uid } => self.delete::<MySQLBackup>(name, uid).await,
             Step::StartBackupJob(request) => self.start_backup_job(request).await,
+            Step::UnpinScratchPvc(failure) => ScratchPvcs::read(self).await?.unpin(failure).await,
             Step::CreateFirstPvc => self.create_first_pvc().await,
             Step::StartRestoreJob { attempt } => self.start_restore_job(*attempt).await,
             Step::DeleteJob { name, uid } => self.delete::<Job>(name, uid).await,
@@ -216,7 +221,10 @@ impl StepExecutor<'_> {
             return Ok(());
         }
         let cluster = self.with_actual_size(cluster);
-        let job = backup::backup_job(&cluster, spec, request, &self.context.agent_image);
+        let pvcs = ScratchPvcs::read(self).await?;
+        let pvc = pvcs.provide(&cluster, &Scratch::new(&cluster, spec)).await?;
+        let image = &self.context.agent_image;
+        let job = backup::backup_job(&cluster, spec, request, pvc.as_deref(), image);
         self.create_job(&job).await
     }
 
@@ -321,7 +329,7 @@ impl StepExecutor<'_> {
         self.valid_spec.ok_or(StepError::NoValidSpec)
     }
 
-    fn api<K: Namespaced>(&self) -> Api<K> {
+    pub(super) fn api<K: Namespaced>(&self) -> Api<K> {
         let namespace = self.cluster.namespace().unwrap_or_default();
         Api::namespaced(self.context.client.clone(), &namespace)
     }

@@ -121,6 +121,7 @@ pub(super) fn job(subject: &str, state: JobState) -> ObservedJob {
         spec_hash: Some("current".into()),
         target_hash: None,
         data_pvc: None,
+        scheduler_message: None,
         image: None,
         state,
     }

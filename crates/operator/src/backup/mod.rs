@@ -21,6 +21,7 @@ mod report;
 mod restore;
 mod restore_time;
 mod schedule;
+mod scratch;
 mod series;
 mod start_problem;
 

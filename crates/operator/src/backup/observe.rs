@@ -14,7 +14,7 @@ use wire::backup::{ArchiverStatus, PATH_STATUS};
 
 use super::archiving::ArchiverObservation;
 use super::encryption::outdated_archiver;
-use super::job::{JobState, ObservedJob, container_state, data_pvc, job_state, lost_with_node};
+use super::job::{JobState, ObservedJob, container_state, data_pvc, job_state, lost_with_node, scheduler_message};
 use super::report::{sentence, to_seconds};
 use super::start_problem::{self, StartProblem};
 use crate::context::Context;
@@ -68,6 +68,7 @@ impl Observer<'_> {
             target_hash: annotation(TARGET_HASH),
             image: main.and_then(|container| container.image.clone()),
             data_pvc: data_pvc(&job),
+            scheduler_message: pod.and_then(scheduler_message),
             state,
         })
     }

@@ -9,6 +9,7 @@ use wire::backup::{BackupSummary, JobResult, Verification};
 
 use super::job::{JobState, ObservedJob, POD_NOT_STARTED, Retry, coarse_percent, describe_stage};
 use super::report::{ConditionState, sentence, to_time};
+use super::start_problem::names_full_quota;
 use crate::events::{ClusterEvent, EventReason};
 
 pub(super) fn current(backup: &MySQLBackup) -> MySQLBackupStatus {
@@ -72,7 +73,11 @@ pub(super) fn from_job(
         status_with(backup, BackupPhase::Failed, state, now)
     };
     let has_progress = current(backup).stage.is_some_and(|it| it != "Starting");
+    let full_quota = current(backup).message.filter(|it| names_full_quota(it));
+    let was_blocked = full_quota.is_some() && current(backup).phase == BackupPhase::Running;
     let status = match &job.state {
+        // A renewed Job's rejection is not known at once. `BackedUp` must stay False meanwhile.
+        JobState::Starting if was_blocked => current(backup),
         JobState::Stuck(message) => running("Starting", POD_NOT_STARTED, message.clone()),
         JobState::Running(Some(progress)) => progressing(&progress.stage, coarse_percent(progress)),
         JobState::Running(None) if has_progress => current(backup),

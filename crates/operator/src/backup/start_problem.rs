@@ -61,6 +61,11 @@ pub(super) fn diagnose<'a>(
     })
 }
 
+/// Whether the message quotes a rejection by a ResourceQuota. Events give that cause only as text.
+pub(super) fn names_full_quota(message: &str) -> bool {
+    message.contains("exceeded quota")
+}
+
 /// A container that has exited may work after its restart.
 fn has_run(pod: &Pod) -> bool {
     let containers = pod

@@ -33,6 +33,8 @@ pub(super) struct ObservedJob {
     pub image: Option<String>,
     /// The instance PVC onto which it restores.
     pub data_pvc: Option<String>,
+    /// Why no node accepts its Pod.
+    pub scheduler_message: Option<String>,
     pub state: JobState,
 }
 
@@ -63,6 +65,10 @@ impl ObservedJob {
         matches!(self.state, JobState::Starting | JobState::Stuck(_))
             && has_spec_changed(self.spec_hash.as_deref(), spec_hash)
     }
+}
+
+pub(super) fn scheduler_message(pod: &Pod) -> Option<String> {
+    pod_condition(pod, "PodScheduled", "False")?.message.clone()
 }
 
 pub(super) fn data_pvc(job: &Job) -> Option<String> {
@@ -130,7 +136,10 @@ fn unstarted_state(
     problem: Option<StartProblem>,
     now: i64,
 ) -> JobState {
-    let age = now - to_seconds(job.metadata.creation_timestamp.as_ref()).unwrap_or(now);
+    // A Pod that a quota admits late gets the full time to start.
+    let admitted_at = pod.and_then(|pod| pod.metadata.creation_timestamp.as_ref());
+    let since = admitted_at.max(job.metadata.creation_timestamp.as_ref());
+    let age = now - to_seconds(since).unwrap_or(now);
     let name = job.name_any();
     let namespace = job.namespace().unwrap_or_default();
     if age < START_GRACE_SECONDS && problem.as_ref().is_none_or(|it| !it.is_definite) {

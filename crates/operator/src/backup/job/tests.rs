@@ -88,6 +88,15 @@ fn pod_that_cannot_start_is_reported_and_then_fails() {
 }
 
 #[test]
+fn pod_that_is_admitted_late_gets_the_full_time_to_start() {
+    let mut pod = pod(&json!({"waiting": {}}));
+    pod.metadata.creation_timestamp = Some(to_time(590));
+    let at = |now| job_state(&job(&json!([])), Some(&pod), None, now);
+    assert_eq!(at(1189), JobState::Starting);
+    assert_eq!(failure_reason(at(1190)).unwrap().0, POD_NOT_STARTED);
+}
+
+#[test]
 fn stopped_pod_is_an_interruption_unless_its_work_is_done() {
     let exited = |code: i32| {
         let result = json!({"failed": {"reason": "Own", "message": "m"}}).to_string();

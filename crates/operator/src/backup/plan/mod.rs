@@ -11,11 +11,13 @@ use wire::backup::{CatalogStatus, DONOR_DIFFERS, JobResult, RESTORE_INEXACT};
 
 use super::act::Step;
 use super::archiving::ArchiverHistory;
-use super::job::{JobState, ObservedJob, Retry, has_spec_changed};
+use super::job::{JobState, ObservedJob, POD_NOT_STARTED, Retry, has_spec_changed};
 use super::record_status::{self, current, is_finished};
 use super::report::{sentence, to_seconds, to_timestamp};
 use super::restore_time::replay_allowance_seconds;
 use super::schedule::Schedule;
+use super::scratch::SchedulingFailure;
+use super::start_problem::names_full_quota;
 use crate::context::backup::CloneActivity;
 use crate::k8s::ownership::is_owned_by;
 use crate::model::ordinal::parse_ordinal;
@@ -153,9 +155,10 @@ fn follow_job(
     let is_cloning = is_running && status.stage.as_deref() == Some("Cloning");
     if (is_cloning && snapshot.clone_activity == Some(CloneActivity::Blocked))
         || job.is_obsolete(snapshot.spec_hash.as_deref())
+        || start_failure(job).is_some_and(names_full_quota)
         || status.interrupted_jobs.contains(&job.uid)
     {
-        // The MySQLBackup stays unfinished, so it gets another Job.
+        // The MySQLBackup stays unfinished, so it gets another Job with a new deadline.
         return vec![Step::delete_job(job)];
     }
     if let JobState::Finished {
@@ -168,7 +171,30 @@ fn follow_job(
         status = record_status::pending(backup, &problem.reason, &message, snapshot.now);
         status.interrupted_jobs.push(job.uid.clone());
     }
-    Step::set_status(backup, status).into_iter().collect()
+    let unpin = scheduling_failure(snapshot, job).map(Step::UnpinScratchPvc);
+    unpin.into_iter().chain(Step::set_status(backup, status)).collect()
+}
+
+/// The message of a Job that has failed without starting.
+fn start_failure(job: &ObservedJob) -> Option<&str> {
+    let JobState::Finished {
+        result: JobResult::Failed(problem),
+        retry: _,
+    } = &job.state
+    else {
+        return None;
+    };
+    (problem.reason == POD_NOT_STARTED).then_some(problem.message.as_str())
+}
+
+fn scheduling_failure(snapshot: &BackupSnapshot, job: &ObservedJob) -> Option<SchedulingFailure> {
+    start_failure(job)?;
+    let mut finished = snapshot.finished().into_iter();
+    let success = finished.find(|(_, it)| it.phase == BackupPhase::Succeeded);
+    Some(SchedulingFailure {
+        scheduler_message: job.scheduler_message.clone()?,
+        last_success: success.map(|(_, it)| finished_at(it)),
+    })
 }
 
 fn start_job(snapshot: &BackupSnapshot, backup: &Arc<MySQLBackup>) -> Vec<Step> {

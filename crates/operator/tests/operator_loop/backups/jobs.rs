@@ -39,6 +39,16 @@ pub(super) async fn wait_for_problem(env: &TestEnv, kind: &str, text: &str) {
     .await;
 }
 
+/// Makes the backup Job and its Pod older than the time that they get to start.
+pub(super) fn expire_start(env: &TestEnv) {
+    let long_ago = jiff::Timestamp::now() - jiff::SignedDuration::from_mins(11);
+    for (plural, name) in [("pods", "shop-backup-x"), ("jobs", "shop-backup")] {
+        env.api.change(plural, name, |it| {
+            it["metadata"]["creationTimestamp"] = json!(long_ago);
+        });
+    }
+}
+
 async fn wait_for_replacement(env: &TestEnv, job: &Value) -> Value {
     let name = job["metadata"]["name"].as_str().unwrap();
     env.wait_until("the Job is replaced", WAIT_TIMEOUT, |env| {
@@ -106,6 +116,26 @@ async fn unschedulable_pod_and_rejected_scratch_volume_are_reported() {
     emit_warning(&env, &pod, "FailedBinding", rejection);
     emit_warning(&env, &pod, "FailedScheduling", "0/3 nodes are available");
     wait_for_problem(&env, "BackedUp", rejection).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn backup_waits_for_a_quota_beyond_the_start_timeout() {
+    let env = new_env(82, &[("shop", 1)]);
+    let _process = OperatorProcess::start(&env, "operator-a", 0);
+    let job = start_backup(&env).await;
+    emit_warning(&env, &job, "FailedCreate", QUOTA);
+    wait_for_problem(&env, "BackedUp", QUOTA).await;
+    let blocked = env.condition("shop", "BackedUp");
+    expire_start(&env);
+    wait_for_replacement(&env, &job).await;
+    env.advance(Duration::from_secs(20)).await;
+    assert_eq!(env.condition("shop", "BackedUp"), blocked);
+
+    finish_backup(&env, json!({})).await;
+    let records = env.api.all("mysqlbackups");
+    let phases: Vec<_> = records.iter().map(|it| &it["status"]["phase"]).collect();
+    assert_eq!(phases, ["Succeeded"]);
+    assert_eq!(env.deleted(), ["pods/shop-backup-x"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -5,6 +5,7 @@ mod encryption;
 mod jobs;
 mod log_size;
 mod predecessor;
+mod scratch;
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
