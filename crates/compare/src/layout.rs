@@ -1,6 +1,6 @@
 //! The SQL expressions that hash a table's rows and divide it into key ranges.
 
-use std::collections::BTreeMap;
+use std::{cmp::Ordering, collections::BTreeMap};
 
 use serde::{Deserialize, Serialize};
 use wire::quote;
@@ -10,6 +10,12 @@ use crate::server::{Error, Row, Server};
 
 /// What a value without a length counts toward the load limit.
 const FIXED_BYTES: usize = 8;
+/// The most values of an ENUM or SET that a condition lists. The range optimizer gives up when it
+/// exceeds `range_optimizer_max_mem_size`.
+const LISTED_VALUES_MAX: u64 = 4096;
+/// Longer than any indexed prefix.
+const BOUND_CHARACTERS_MAX: u32 = 4096;
+const NULL: &str = "NULL";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Type {
@@ -38,6 +44,8 @@ struct Column {
     is_virtual: bool,
     is_nullable: bool,
     is_integer: bool,
+    /// How many values an ENUM or SET can have, if a condition can list them.
+    listed_values: Option<u64>,
 }
 
 impl Column {
@@ -62,6 +70,7 @@ impl Column {
             is_virtual: row.text(4).contains("VIRTUAL"),
             is_nullable: row.text(5) == "YES",
             is_integer: kind == Type::Number && row.text(1).ends_with("int"),
+            listed_values: count_values(&row.text(6)).filter(|it| *it <= LISTED_VALUES_MAX),
         }
     }
 
@@ -94,20 +103,60 @@ impl Column {
 
     /// An expression that returns the value as an SQL literal, if the index can seek to that.
     fn literal(&self) -> Option<String> {
-        let name = &self.quoted;
+        let name = if self.kind == Type::Long {
+            format!("LEFT({}, {BOUND_CHARACTERS_MAX})", self.quoted)
+        } else {
+            self.quoted.clone()
+        };
         match self.kind {
-            Type::Number => Some(name.clone()),
-            Type::Bit => Some(format!("CAST({name} AS UNSIGNED)")),
+            Type::Number => Some(name),
+            Type::Member if self.listed_values.is_none() => None,
+            Type::Bit | Type::Member => Some(format!("CAST({name} AS UNSIGNED)")),
             Type::Time => Some(format!("CONCAT('''', {name}, '''')")),
-            Type::Short if matches!(self.character_set.as_str(), "" | "binary") => {
+            Type::Short | Type::Long if matches!(self.character_set.as_str(), "" | "binary") => {
                 Some(format!("CONCAT('X''', HEX({name}), '''')"))
             }
-            Type::Short => Some(format!(
+            Type::Short | Type::Long => Some(format!(
                 "CONCAT({}, HEX({name}), {})",
                 quote::literal(&format!("_{} X'", self.character_set)),
                 quote::literal(&format!("' COLLATE `{}`", self.collation))
             )),
-            Type::Float | Type::Member | Type::Long | Type::Json => None,
+            Type::Float | Type::Json => None,
+        }
+    }
+
+    /// Whether prefixes sort like the whole values. If a collation expands or ignores characters,
+    /// a range scan of prefixes can miss rows: 'ssz' follows 'ßa', but 'ss' precedes it.
+    fn sorts_by_character(&self) -> bool {
+        matches!(self.collation.as_str(), "" | "binary" | "latin1_swedish_ci")
+            || self.collation.ends_with("_bin")
+            || self.collation.ends_with("_general_ci")
+    }
+
+    /// Selects the values that are less than, equal to or greater than `literal`, in a form that
+    /// MySQL turns into index ranges. As in an index, NULL is the least value.
+    fn condition(&self, ordering: Ordering, literal: &str) -> String {
+        let name = &self.quoted;
+        if literal == NULL {
+            return match ordering {
+                Ordering::Less => "FALSE".to_owned(),
+                Ordering::Equal => format!("{name} IS NULL"),
+                Ordering::Greater => format!("{name} IS NOT NULL"),
+            };
+        }
+        let condition = match (self.listed_values, literal.parse::<u64>(), ordering) {
+            (_, _, Ordering::Equal) => format!("{name} = {literal}"),
+            // The range optimizer uses only equalities on an ENUM or SET.
+            (Some(values), Ok(bound), _) => {
+                is_in(name, (0..values).filter(|it| it.cmp(&bound) == ordering))
+            }
+            (_, _, Ordering::Less) => format!("{name} < {literal}"),
+            (_, _, Ordering::Greater) => format!("{name} > {literal}"),
+        };
+        if self.is_nullable && ordering == Ordering::Less {
+            format!("{condition} OR {name} IS NULL")
+        } else {
+            condition
         }
     }
 
@@ -144,32 +193,39 @@ pub(crate) struct Key {
     parts: Vec<KeyPart>,
     /// All columns, if they identify a row.
     unique: Vec<Column>,
+    /// It is the primary key of a table without partitions, so every scan is in its order.
+    is_table_order: bool,
 }
 
 impl Key {
     /// Takes one index's rows of `information_schema.statistics`.
-    fn new(rows: &[Row], columns: &[Column]) -> Self {
+    fn new(rows: &[Row], columns: &[Column], table_options: &str) -> Self {
         let mut key = Self::default();
         let mut is_unique = true;
         let mut is_ordered = true;
         for row in rows {
             let quoted = quote::identifier(&row.text(1));
             let column = columns.iter().find(|it| it.quoted == quoted);
-            let Some(column) = column.filter(|it| !it.is_virtual && row.text(3).is_empty()) else {
+            let Some(column) = column.filter(|it| !it.is_virtual) else {
                 is_unique = false;
                 break;
             };
             key.index = row.text(0);
             key.unique.push(column.clone());
-            is_unique &= row.text(2) == "0";
-            let literal = column.literal().filter(|_| row.text(4).is_empty());
+            key.is_table_order = key.index == "PRIMARY" && !table_options.contains("partitioned");
+            is_unique &= row.text(2) == "0" && !column.is_nullable;
+            let is_whole = row.text(3).is_empty();
+            // ORDER BY cannot use a prefix, and would sort the whole table for each bound.
+            let can_seek = is_whole || key.is_table_order && column.sorts_by_character();
+            let literal = column.literal().filter(|_| can_seek);
             is_ordered &= literal.is_some();
             key.parts
                 .extend(literal.filter(|_| is_ordered).map(|literal| KeyPart {
                     column: column.clone(),
                     literal,
-                    is_descending: row.text(5) == "D",
+                    is_descending: row.text(4) == "D",
                 }));
+            is_ordered &= is_whole;
         }
         if !is_unique {
             key.unique.clear();
@@ -188,23 +244,26 @@ impl Key {
         !self.parts.is_empty()
     }
 
+    pub(crate) fn lists_values(&self) -> bool {
+        self.parts.iter().any(|it| it.column.kind == Type::Member)
+    }
+
     /// Selects the rows after `bound` in the index's order, or the others. Row constructors would
     /// be shorter, but MySQL does not use them for a range scan.
     fn condition(&self, bound: &Bound, edge: Edge) -> String {
         let mut condition = String::new();
         for (part, value) in self.parts.iter().zip(&bound.literals).rev() {
-            let name = &part.column.quoted;
-            let operator = if (edge == Edge::After) == part.is_descending {
-                "<"
+            let ordering = if (edge == Edge::After) == part.is_descending {
+                Ordering::Less
             } else {
-                ">"
+                Ordering::Greater
             };
+            let unequal = part.column.condition(ordering, value);
+            let equal = part.column.condition(Ordering::Equal, value);
             condition = match (condition.is_empty(), edge) {
-                (true, Edge::After) => format!("{name} {operator} {value}"),
-                (true, Edge::Through) => format!("{name} {operator}= {value}"),
-                (false, _) => {
-                    format!("({name} {operator} {value} OR {name} = {value} AND {condition})")
-                }
+                (true, Edge::After) => format!("({unequal})"),
+                (true, Edge::Through) => format!("({unequal} OR {equal})"),
+                (false, _) => format!("({unequal} OR {equal} AND {condition})"),
             };
         }
         condition
@@ -247,16 +306,16 @@ impl Layout {
         let tables = batch.condition();
         let queries = [
             format!(
-                "SELECT engine, table_name FROM information_schema.tables \
+                "SELECT engine, create_options, table_name FROM information_schema.tables \
                  WHERE {tables} AND table_type='BASE TABLE'"
             ),
             format!(
                 "SELECT column_name, data_type, character_set_name, collation_name, extra, \
-                 is_nullable, table_name FROM information_schema.columns WHERE {tables} \
-                 ORDER BY ordinal_position"
+                 is_nullable, column_type, table_name FROM information_schema.columns \
+                 WHERE {tables} ORDER BY ordinal_position"
             ),
             format!(
-                "SELECT index_name, column_name, non_unique, nullable, sub_part, collation, \
+                "SELECT index_name, column_name, non_unique, sub_part, collation, \
                  table_name FROM information_schema.statistics WHERE {tables} \
                  AND index_type='BTREE' AND is_visible='YES' ORDER BY index_name, seq_in_index"
             ),
@@ -275,14 +334,19 @@ impl Layout {
     }
 
     fn new(name: TableName, [table, columns, indexes]: &[Vec<Row>; 3]) -> Option<Self> {
-        let engine = table.first()?.text(0);
+        let table = table.first()?;
+        let (engine, options) = (table.text(0), table.text(1));
         let columns: Vec<_> = columns.iter().map(Column::new).collect();
         let keys = indexes.chunk_by(|a, b| a.bytes(0) == b.bytes(0));
-        let key = keys.map(|rows| Key::new(rows, &columns)).max_by_key(|it| {
+        let keys = keys.map(|rows| Key::new(rows, &columns, &options));
+        let key = keys.max_by_key(|it| {
             (
                 it.has_ranges(),
                 !it.unique.is_empty(),
+                // Rows that are equal in all parts cannot be divided.
+                it.parts.len() == it.unique.len(),
                 it.index == "PRIMARY",
+                it.parts.first().is_some_and(|part| !part.column.is_nullable),
             )
         });
         (!columns.is_empty()).then(|| Self {
@@ -340,7 +404,8 @@ impl Layout {
         format!("FROM {table} {hint} WHERE {}", conditions.join(" AND "))
     }
 
-    /// Returns the range of about `rows` rows that follows `after`.
+    /// Returns the range of about `rows` rows that follows `after`. Whichever row becomes the
+    /// bound, the ranges cover the table.
     pub(crate) async fn next_range(
         &self,
         server: &mut Server,
@@ -360,15 +425,31 @@ impl Layout {
                 it.column.quoted.clone()
             }
         });
+        // The estimates for a list of values can add up to more rows than the table has. MySQL then
+        // reads a covering index from its start. A column outside the index prevents that, and so
+        // does the absence of ORDER BY, with which a forced index is not estimated.
+        let is_outside = |column: &&Column| parts.iter().all(|it| it.column != **column);
+        let outside = self.columns.iter().filter(|it| !it.is_virtual).find(is_outside);
+        let outside = outside.filter(|_| self.key.lists_values());
+        let order = if self.key.is_table_order {
+            String::new()
+        } else {
+            format!("ORDER BY {order}")
+        };
         let query = format!(
-            "SELECT {}, {} {} ORDER BY {order} LIMIT {}, 1",
+            "SELECT {}, {}, ISNULL({}) {} {order} LIMIT {}, 1",
             list(parts, |it| it.literal.clone()),
             list(parts, |it| it.column.shown()),
+            outside.map_or(NULL, |it| it.quoted.as_str()),
             self.rows_in(&range),
             rows.saturating_sub(1)
         );
         let bound = server.query(&query).await?.first().map(|row| {
-            let mut literals: Vec<_> = (0..row.0.len()).map(|index| row.text(index)).collect();
+            let text = |index| match row.bytes(index) {
+                [] => NULL.to_owned(),
+                _ => row.text(index),
+            };
+            let mut literals: Vec<_> = (0..2 * parts.len()).map(text).collect();
             let shown = literals.split_off(parts.len());
             Bound { literals, shown }
         });
@@ -403,6 +484,27 @@ impl Layout {
     }
 }
 
+/// The number of values of a type such as `enum('a','b')`, including the empty one, which is 0.
+fn count_values(column_type: &str) -> Option<u64> {
+    // A quote within a member is doubled, so every other piece is outside the members.
+    let separators = column_type.split('\'').step_by(2).filter(|it| *it == ",");
+    let members = u32::try_from(separators.count() + 1).ok()?;
+    match column_type.split_once('(')?.0 {
+        "enum" => Some(u64::from(members) + 1),
+        "set" => 2_u64.checked_pow(members),
+        _ => None,
+    }
+}
+
+pub(crate) fn is_in(expression: &str, numbers: impl Iterator<Item = u64>) -> String {
+    let numbers: Vec<_> = numbers.map(|it| it.to_string()).collect();
+    if numbers.is_empty() {
+        "FALSE".to_owned()
+    } else {
+        format!("{expression} IN ({})", numbers.join(","))
+    }
+}
+
 fn hash<'a>(columns: impl Iterator<Item = &'a Column>) -> String {
     let values: Vec<_> = columns.map(|it| format!(", {}", it.encoded())).collect();
     let text = format!("CONCAT_WS(_binary',', ''{})", values.concat());
@@ -425,5 +527,18 @@ fn tuple(values: &[String]) -> String {
     match values {
         [value] => value.clone(),
         _ => format!("({})", values.join(", ")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_are_counted_whatever_their_text() {
+        assert_eq!(count_values("enum('a'',''b',',','')"), Some(4));
+        assert_eq!(count_values("set('a','b(','c')"), Some(8));
+        assert_eq!(count_values(&format!("set({})", ["'a'"; 64].join(","))), None);
+        assert_eq!(count_values("decimal(4,2)"), None);
     }
 }

@@ -9,7 +9,8 @@ use std::{
 use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
 
-use crate::layout::{Bound, Layout, Range};
+use crate::layout::{Bound, Layout, Range, is_in};
+use crate::names::Batch;
 use crate::report::{Difference, Findings, count};
 use crate::server::{Error, Row, STATEMENT_SECONDS_MAX, Server};
 use crate::servers::Servers;
@@ -125,6 +126,13 @@ impl Scan {
         findings: &mut Findings,
     ) -> Result<bool, Error> {
         servers.excluded = self.excluded.clone();
+        // An outdated list of values would leave out the rows that have a new member.
+        if self.layout.key.lists_values() {
+            let batch = Batch::from(self.layout.name.clone());
+            if let Some((_, current)) = Layout::read(&mut servers.source, &batch).await?.pop_first() {
+                self.layout.key = current.key;
+            }
+        }
         let layout = &self.layout;
         let order = layout.key.order();
         if cursor.order != order {
@@ -164,7 +172,8 @@ impl Scan {
         let Digest { rows, bytes, .. } = values.source.unwrap_or_default();
         servers.period_bytes += bytes;
         let mut pending = values.differing();
-        if !self.is_known(&pending) {
+        // A range that could not be divided is read again only after a pause, and in buckets.
+        if !self.is_known(&pending) && values.rows_max() <= HASHES_MAX {
             // The usual cause is lag, and a checksum is much cheaper than a hash for each row.
             let executed = servers.source.executed().await?;
             let reading = servers.read_after(&executed, &checksum, None).await?;
@@ -383,12 +392,7 @@ impl Groups<'_> {
 }
 
 fn and_in(expression: &str, numbers: &BTreeSet<u64>) -> String {
-    let numbers: Vec<_> = numbers.iter().map(u64::to_string).collect();
-    if numbers.is_empty() {
-        " AND FALSE".to_owned()
-    } else {
-        format!(" AND {expression} IN ({})", numbers.join(","))
-    }
+    format!(" AND {}", is_in(expression, numbers.iter().copied()))
 }
 
 fn describe(

@@ -16,12 +16,14 @@ const PACKET_BYTES_MAX: usize = 256 << 10;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a server may take for its next commit while the comparison waits for it.
 const COMMIT_SECONDS_MAX: u64 = 10;
-/// All servers must print values and definitions alike, whatever their global settings.
+/// All servers must print values and definitions alike, and read key ranges through the index,
+/// whatever their global settings.
 const SESSION_SETTINGS: &str = "SET NAMES utf8mb4 COLLATE utf8mb4_general_ci, SESSION \
      autocommit=1, sql_mode='ALLOW_INVALID_DATES', time_zone='+00:00', sql_auto_is_null=0, \
      sql_select_limit=18446744073709551615, sql_big_selects=1, sql_quote_show_create=1, \
      show_create_table_verbosity=0, transaction_isolation='READ-COMMITTED', \
-     lock_wait_timeout=5, wait_timeout=3600, lc_messages='en_US'";
+     lock_wait_timeout=5, wait_timeout=3600, lc_messages='en_US', eq_range_index_dive_limit=0, \
+     range_optimizer_max_mem_size=8388608";
 /// Servers before 8.0.30 lack this variable, and generated invisible primary keys.
 const SHOW_GENERATED_KEYS: &str =
     "/*!80030 , show_gipk_in_create_table_and_information_schema=1 */";

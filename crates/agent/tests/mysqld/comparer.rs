@@ -15,6 +15,8 @@ const OPTIONS: [&str; 2] = ["--sync-binlog=0", "--innodb-flush-log-at-trx-commit
 const DIGITS: &str = "CREATE DATABASE d; USE d; CREATE TABLE digits (n INT PRIMARY KEY); \
      INSERT INTO digits WITH RECURSIVE r (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM r \
      WHERE n < 999) SELECT n FROM r";
+const READS: &str = "SELECT SUM(variable_value) FROM performance_schema.global_status \
+     WHERE variable_name LIKE 'Handler_read%'";
 
 /// The first server is the primary of the others.
 struct Instances {
@@ -262,8 +264,6 @@ async fn versions_writes_and_local_state_are_no_difference() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_work_grows_linearly_with_databases_tables_and_accounts() {
-    const READS: &str = "SELECT SUM(variable_value) FROM performance_schema.global_status \
-         WHERE variable_name LIKE 'Handler_read%'";
     let instances = Instances::start(&[Release::Default]).await;
     let server = &instances.servers[0];
     server
@@ -289,4 +289,73 @@ async fn the_work_grows_linearly_with_databases_tables_and_accounts() {
         work.push(server.select(READS).await.parse::<u64>().unwrap() - before);
     }
     assert!(work[1] <= 12 * work[0], "rows read: {work:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn enum_set_prefix_and_nullable_keys_are_read_in_bounded_ranges() {
+    const ROWS: u64 = 8000;
+    const ENUM: &str = "ENUM('z', 'it''s', ',', 'a')";
+    const TEXT: &str = "CONCAT(LPAD(n DIV 3, 5, 'é'), n)";
+    const KEY: &str = "PRIMARY KEY (k, n))";
+    const PARTITIONS: &str = "v INT, PRIMARY KEY (k, n)) PARTITION BY HASH (n) PARTITIONS 3";
+    let instances = Instances::start(&[Release::Mysql84, Release::Default]).await;
+    instances.write(DIGITS).await;
+    for server in &instances.servers {
+        // A pushed condition would hide the rows that it rejects from the counters.
+        let settings = "SET GLOBAL optimizer_switch='index_condition_pushdown=off', \
+             GLOBAL range_optimizer_max_mem_size=1, GLOBAL eq_range_index_dive_limit=1";
+        server.run(settings).await;
+    }
+    let reads = async || {
+        let mut sum = 0;
+        for server in &instances.servers {
+            sum += server.select(READS).await.parse::<u64>().unwrap();
+        }
+        sum
+    };
+    for (table, kind, value, rest) in [
+        ("members", ENUM, "n % 5", KEY),
+        ("last_member", ENUM, "4", KEY),
+        ("descending", ENUM, "n % 5", "PRIMARY KEY (k DESC, n))"),
+        ("partitioned", ENUM, "n % 5", PARTITIONS),
+        ("flags", "SET('c', 'b', 'a')", "n % 8", KEY),
+        ("prefixes", "TEXT COLLATE utf8mb4_bin", TEXT, "PRIMARY KEY (k(5), n))"),
+        ("nulls_first", "INT", "NULLIF(n % 5, 0)", "UNIQUE (k, n))"),
+        ("nulls_last", "INT", "NULLIF(n % 2, 0)", "KEY (k DESC, n))"),
+    ] {
+        let create = format!(
+            "USE d; SET sql_mode=''; CREATE TABLE {table} (k {kind}, n INT, {rest}; \
+             INSERT INTO {table} (k, n) SELECT {value}, n FROM \
+             (SELECT a.n * 8 + b.n AS n FROM digits a, digits b WHERE b.n < 8) numbers; \
+             ANALYZE TABLE {table}"
+        );
+        instances.write(&create).await;
+        let name = TableName {
+            database: "d".to_owned(),
+            table: table.to_owned(),
+        };
+        let scope = Scope::Tables([name].into());
+        let mut comparer = Comparer::resume(scope.clone(), Checkpoint::default());
+        let mut servers = instances.connect(0, &[1]).await;
+        while !comparer.is_finished() {
+            let before = (comparer.report().rows, reads().await);
+            comparer.step(&mut servers).await.unwrap();
+            let (rows, read) = (comparer.report().rows - before.0, reads().await - before.1);
+            // The search for the bound reads a range, and so does each server. The margin is for
+            // the data dictionary and for reading the counters.
+            assert!(
+                rows == 0 || rows < ROWS * 3 / 4 && read < 3 * rows + ROWS / 2,
+                "{table}: {read} reads for a range of {rows} rows"
+            );
+        }
+        servers.close().await;
+        assert_eq!((comparer.report().rows, comparer.equal().len()), (ROWS, 2), "{table}");
+        if matches!(table, "members" | "nulls_first") {
+            let delete = format!("DELETE FROM {table} WHERE n = 5000");
+            instances.corrupt(1, &delete).await;
+            let mut comparer = Comparer::resume(scope, Checkpoint::default());
+            let found = instances.finish(&mut comparer, 0, &[1]).await;
+            assert_eq!(found, [format!("table `d`.`{table}` [1] []")]);
+        }
+    }
 }
