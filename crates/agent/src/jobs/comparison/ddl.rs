@@ -30,6 +30,8 @@ pub(super) type Name = (String, String);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Risk {
+    /// It converts values only if it rebuilds the table, which depends on the former definition.
+    IfRebuilt { since_seconds: u64 },
     /// Every server should compute the same, so the statement explains no difference.
     Computed,
     /// MySQL is known not to reproduce such a statement from the binlog.
@@ -99,7 +101,10 @@ struct Parser<'a> {
 impl Parser<'_> {
     fn alter(&self, tokens: &[&str]) -> Option<Vec<Effect>> {
         let (name, rest) = self.name(tokens)?;
-        let risk = clauses(rest).filter_map(risk).max();
+        let is_instant = clauses(rest).any(|it| matches!(it, ["algorithm", .., "instant"]));
+        let since_seconds = self.statement.started_at_seconds;
+        let conversion = (!is_instant).then_some(Risk::IfRebuilt { since_seconds });
+        let risk = clauses(rest).filter_map(|it| risk(it, conversion)).max();
         let is_legible = self.is_utf8() || tokens[..tokens.len() - rest.len()].concat().is_ascii();
         let mut effects = match risk {
             Some(risk) if is_legible => vec![Effect::Changed(name.clone(), risk)],
@@ -169,8 +174,8 @@ fn clauses<'t>(tokens: &'t [&'t str]) -> impl Iterator<Item = &'t [&'t str]> {
     })
 }
 
-/// Judges one clause of `ALTER TABLE`.
-fn risk(clause: &[&str]) -> Option<Risk> {
+/// Judges one clause of `ALTER TABLE`. `conversion` is the risk of redefining a column.
+fn risk(clause: &[&str], conversion: Option<Risk>) -> Option<Risk> {
     let has = |word| clause.contains(&word);
     let has_pair = |pair: [&str; 2]| clause.windows(2).any(|it| it == pair);
     let is_stored = has("stored");
@@ -184,8 +189,9 @@ fn risk(clause: &[&str]) -> Option<Risk> {
         }
         ["modify" | "change", ..] if is_stored && is_unlogged => Some(Risk::Unreproducible),
         ["add", ..] => (is_stored || has_default || has("primary")).then_some(Risk::Computed),
-        // These convert values, or copy the table and compute its generated columns again.
-        ["modify" | "change" | "convert" | "engine" | "order", ..]
+        ["modify" | "change" | "convert", ..] => conversion,
+        // These copy the table and compute its generated columns again.
+        ["engine" | "order", ..]
         | ["drop", "primary", ..]
         | ["algorithm", .., "copy"] => Some(Risk::Computed),
         _ => (has_pair(["partition", "by"]) || has("partitioning")).then_some(Risk::Computed),
@@ -224,11 +230,13 @@ mod tests {
 
     const UTF8: u16 = 255;
     const LATIN1: u16 = 8;
+    const IF_REBUILT: Risk = Risk::IfRebuilt { since_seconds: 7 };
 
     fn parse(text: &str, sql_mode: u64, client_collation: u16) -> Vec<Effect> {
         let statement = Statement {
             gtid: &Gtid::new(Uuid::from_bytes([1; 16]), None, 1).unwrap(),
-            at_seconds: 0,
+            at_seconds: 9,
+            started_at_seconds: 7,
             database: b"d",
             text: text.as_bytes(),
             sql_mode,
@@ -255,8 +263,10 @@ mod tests {
             ),
             ("ADD q DOUBLE DEFAULT (a/3)", Some(Unreproducible)),
             ("ADD q INT AS (week+3) STORED", Some(Computed)),
-            ("MODIFY id BIGINT AUTO_INCREMENT", Some(Computed)),
-            ("CONVERT TO CHARACTER SET utf8mb4", Some(Computed)),
+            ("MODIFY id BIGINT AUTO_INCREMENT", Some(IF_REBUILT)),
+            ("CONVERT TO CHARACTER SET utf8mb4", Some(IF_REBUILT)),
+            ("CHANGE a b INT, ALGORITHM=COPY", Some(Computed)),
+            ("CHANGE a b INT, ALGORITHM=INSTANT", None),
             ("ADD q DOUBLE AS (a/3)", None),
             ("ADD n INT COMMENT 'auto_increment', AUTO_INCREMENT=5", None),
             ("ADD COLUMN serial INT, ADD KEY serial (serial)", None),
@@ -277,7 +287,7 @@ mod tests {
         );
         assert_eq!(
             parse("ALTER TABLE a RENAME b, MODIFY n INT", 0, UTF8),
-            [Effect::Changed(name("a"), Computed), renamed("a", "b")]
+            [Effect::Changed(name("a"), IF_REBUILT), renamed("a", "b")]
         );
         assert_eq!(
             parse("ALTER TABLE é MODIFY n INT", 0, LATIN1),

@@ -7,6 +7,7 @@ mod ledger;
 mod message;
 mod pass;
 pub(crate) mod peers;
+mod rebuilds;
 mod replicas;
 mod scanner;
 mod schedule;

@@ -18,6 +18,8 @@ pub(super) struct Suspect {
     /// The last statement that changed or renamed it. It voids the comparisons that began earlier.
     pub(super) gtid: Gtid,
     pub(super) cause: Option<LoggedCause>,
+    /// If set, the table needs a comparison only if InnoDB has rebuilt it since this Unix time.
+    pub(super) if_rebuilt_since: Option<u64>,
     pub(super) equal: BTreeSet<Uuid>,
     pub(super) differing: BTreeSet<Uuid>,
     pub(super) checkpoint: Option<Box<Checkpoint>>,
@@ -33,6 +35,7 @@ impl Suspect {
             table,
             gtid,
             cause,
+            if_rebuilt_since: None,
             equal: BTreeSet::new(),
             differing: BTreeSet::new(),
             checkpoint: None,
@@ -53,21 +56,27 @@ pub(super) struct Suspects {
 
 impl Suspects {
     pub(super) fn apply(&mut self, effect: Effect, gtid: &Gtid, at_seconds: u64) {
-        let ((database, table), cause) = match effect {
+        let ((database, table), cause, if_rebuilt_since) = match effect {
             Effect::Changed(name, risk) => {
                 let cause = (risk == Risk::Unreproducible).then(|| LoggedCause {
                     gtid: [gtid.clone()].into_iter().collect(),
                     at_seconds,
                 });
+                let earlier = self.remove(&name);
+                let if_rebuilt_since = match (risk, &earlier) {
+                    (Risk::IfRebuilt { since_seconds }, None) => Some(since_seconds),
+                    (Risk::IfRebuilt { .. }, Some(earlier)) => earlier.if_rebuilt_since,
+                    (Risk::Computed | Risk::Unreproducible, _) => None,
+                };
                 // Restores are wrong from the first such statement on.
-                let earlier = self.remove(&name).and_then(|it| it.cause);
-                (name, earlier.or(cause))
+                let cause = earlier.and_then(|it| it.cause).or(cause);
+                (name, cause, if_rebuilt_since)
             }
             Effect::Renamed(from, to) => {
                 let renamed = self.remove(&from);
                 self.remove(&to);
                 let Some(renamed) = renamed else { return };
-                (to, renamed.cause)
+                (to, renamed.cause, renamed.if_rebuilt_since)
             }
             Effect::Dropped(name) => return drop(self.remove(&name)),
             Effect::ChangedUnknownTable => {
@@ -80,7 +89,10 @@ impl Suspects {
             .partition_point(|it| it.cause.is_some() || cause.is_none());
         self.tables.insert(
             index,
-            Suspect::new(TableName { database, table }, gtid.clone(), cause),
+            Suspect {
+                if_rebuilt_since,
+                ..Suspect::new(TableName { database, table }, gtid.clone(), cause)
+            },
         );
         self.is_incomplete |= self.tables.len() > SUSPECTS_MAX;
         self.tables.truncate(SUSPECTS_MAX);
@@ -150,5 +162,23 @@ mod tests {
         assert_eq!(suspects.cause(&table, server).unwrap().at_seconds, 2002);
         suspects.tables[0].equal.insert(server);
         assert_eq!(suspects.cause(&table, server), None);
+    }
+
+    #[test]
+    fn a_later_statement_does_not_excuse_a_table_from_its_comparison() {
+        let gtid = Gtid::new(Uuid::from_bytes([1; 16]), None, 1).unwrap();
+        let [early, late] = [1, 2].map(|since_seconds| Risk::IfRebuilt { since_seconds });
+        for (risks, expected) in [
+            ([early, late], Some(1)),
+            ([Risk::Unreproducible, late], None),
+            ([early, Risk::Computed], None),
+        ] {
+            let mut suspects = Suspects::default();
+            for risk in risks {
+                let name = ("d".to_owned(), "t".to_owned());
+                suspects.apply(Effect::Changed(name, risk), &gtid, 3);
+            }
+            assert_eq!(suspects.tables[0].if_rebuilt_since, expected);
+        }
     }
 }

@@ -26,6 +26,8 @@ pub(crate) struct Statement<'a> {
     pub(crate) gtid: &'a Gtid,
     /// Unix time, not later than the commit on the server that first ran it.
     pub(crate) at_seconds: u64,
+    /// Unix time at which it began there, unless its session had set `timestamp`.
+    pub(crate) started_at_seconds: u64,
     /// The session's default database.
     pub(crate) database: &'a [u8],
     pub(crate) text: &'a [u8],
@@ -119,7 +121,7 @@ impl StatementReader {
                 } else {
                     let checksum = CHECKSUM_BYTES * usize::from(self.has_checksums);
                     let query = &body[..body.len().saturating_sub(checksum)];
-                    parse_query(query, &gtid, seconds)
+                    parse_query(query, &gtid, event.seconds.min(seconds), seconds)
                         .iter()
                         .for_each(&mut visit);
                     read.insert(gtid);
@@ -145,7 +147,7 @@ fn commit_seconds(body: &[u8]) -> Option<u64> {
     (original > 0).then_some(original / 1_000_000)
 }
 
-fn parse_query<'a>(body: &'a [u8], gtid: &'a Gtid, at_seconds: u64) -> Option<Statement<'a>> {
+fn parse_query<'a>(body: &'a [u8], gtid: &'a Gtid, started_at_seconds: u64, at_seconds: u64) -> Option<Statement<'a>> {
     let text = query_text(body)?;
     let head = body.get(13..body.len() - text.len() - 1)?;
     let (status, database) = head.split_at(head.len().checked_sub(usize::from(*body.get(8)?))?);
@@ -153,6 +155,7 @@ fn parse_query<'a>(body: &'a [u8], gtid: &'a Gtid, at_seconds: u64) -> Option<St
     Some(Statement {
         gtid,
         at_seconds,
+        started_at_seconds,
         database,
         text,
         sql_mode,

@@ -207,3 +207,30 @@ async fn a_changed_bit_is_found_with_the_replicas_that_agree() {
         .await;
     compare(&cluster, 0, COMPARE_EXIT_INCOMPLETE).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_column_change_that_rebuilds_its_table_is_compared() {
+    let cluster = start_cluster(2).await;
+    for table in ["kept", "rebuilt"] {
+        let create = format!(
+            "CREATE TABLE {table} (n INT PRIMARY KEY, v VARCHAR(9), e ENUM('a')) STATS_AUTO_RECALC=0"
+        );
+        run(&cluster, 0, &create).await;
+    }
+    let (before, _) = compare(&cluster, 0, 0).await;
+    // Both tables differ. If `kept` were compared, it would be found first.
+    let script = "SET sql_log_bin=0; INSERT INTO kept (n) VALUES (1); \
+         INSERT INTO rebuilt (n) VALUES (1); \
+         UPDATE mysql.innodb_table_stats SET last_update=NOW() - INTERVAL 1 MINUTE; \
+         SET sql_log_bin=1; ALTER TABLE kept MODIFY e ENUM('a', 'b'); \
+         ALTER TABLE kept CHANGE v w VARCHAR(20); ALTER TABLE rebuilt MODIFY n BIGINT";
+    run(&cluster, 0, script).await;
+    cluster.configure_comparison(WEEKLY).await;
+    let state = cluster
+        .wait_for_comparison(0, "a difference", |it| !it.differences.is_empty())
+        .await;
+    assert_eq!(
+        (state.differences[0].object.as_str(), &state.last),
+        ("table `shop`.`rebuilt`", &before.last)
+    );
+}

@@ -18,7 +18,7 @@ use super::replicas::Replicas;
 use super::scanner::Scanner;
 use super::schedule::Schedule;
 use super::term::Term;
-use super::{IDLE_INTERVAL, message, peers};
+use super::{IDLE_INTERVAL, message, peers, rebuilds};
 use crate::jobs::standby::comparison::requests::Requests;
 use crate::sql::session::SqlError;
 use crate::state::Agent;
@@ -88,6 +88,10 @@ impl<'a> Worker<'a> {
     pub(super) async fn run(mut self) {
         while !self.term.has_ended(self.agent) {
             self.observe();
+            let login = &self.term.running.login;
+            if let Err(error) = rebuilds::dismiss_untouched(login, &mut self.ledger.suspects).await {
+                tracing::warn!(%error, "failed to check whether DDL rebuilt tables; comparing them");
+            }
             let postponed = if self.has_work() {
                 self.work().await;
                 self.failure.clone().or_else(|| self.replicas.obstacles())
