@@ -104,6 +104,11 @@ impl Connections {
         })
     }
 
+    /// The connection ID of the reading session on each server.
+    pub(super) fn readers(&self) -> Vec<(Uuid, u32)> {
+        self.servers.connection_ids()
+    }
+
     pub(super) async fn step(
         &mut self,
         comparer: &mut Comparer,

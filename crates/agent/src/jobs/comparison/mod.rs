@@ -3,6 +3,7 @@
 
 mod connections;
 mod ddl;
+pub(crate) mod digests;
 mod ledger;
 mod message;
 mod pass;

@@ -1,5 +1,5 @@
-//! The route between agents, on which a replica says whether it can be compared and keeps a copy of
-//! the ledger on its volume.
+//! The route between agents, on which a replica says whether it can be compared, prepares the
+//! primary's session and keeps a copy of the ledger on its volume.
 
 use std::{fs, io, sync::Mutex, time::Duration};
 
@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use tokio::{task::block_in_place, time::timeout};
 use wire::{ReceiverState, TopologyMember};
 
+use super::digests;
 use super::ledger::Ledger;
 use crate::jobs::peer_client::{self, PeerRequestError};
 use crate::operations::last_server_state;
@@ -35,6 +36,7 @@ pub(crate) struct Request {
 #[derive(Serialize, Deserialize)]
 enum Action {
     Check { primary: Uuid },
+    ExcludeFromDigests { connection_id: u32 },
     Load,
     Store(Box<Ledger>),
 }
@@ -48,7 +50,7 @@ pub(crate) struct Response {
     ledger: Option<Ledger>,
 }
 
-pub(crate) fn answer(agent: &Agent, request: Request) -> Result<Response, &'static str> {
+pub(crate) async fn answer(agent: &Agent, request: Request) -> Result<Response, &'static str> {
     if request.cluster_uid != agent.options.cluster_uid {
         return Err("the request is for another cluster");
     }
@@ -62,6 +64,9 @@ pub(crate) fn answer(agent: &Agent, request: Request) -> Result<Response, &'stat
     };
     match request.action {
         Action::Check { primary } => response.obstacle = obstacle(agent, primary),
+        Action::ExcludeFromDigests { connection_id } => {
+            digests::exclude(agent, connection_id).await;
+        }
         Action::Load => response.ledger = Some(load(&agent.options)),
         Action::Store(ledger) => {
             // A promotion then finds the last outcome published already.
@@ -103,6 +108,16 @@ pub(super) async fn check(
         })) => Err("its agent is too old, and is updated when the Pod is replaced".to_owned()),
         Err(_) => Err("its agent is unavailable".to_owned()),
     }
+}
+
+/// The primary's account on a replica may only read, so the replica's agent changes the session.
+pub(super) async fn exclude_from_digests(
+    options: &Options,
+    replica: &TopologyMember,
+    connection_id: u32,
+) {
+    // An old agent rejects the request, and its instance is compared all the same.
+    let _ = send(options, replica, Action::ExcludeFromDigests { connection_id }).await;
 }
 
 pub(super) async fn newest_ledger(options: &Options, replicas: &[TopologyMember]) -> Ledger {

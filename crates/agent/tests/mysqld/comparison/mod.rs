@@ -234,3 +234,19 @@ async fn only_a_column_change_that_rebuilds_its_table_is_compared() {
         ("table `shop`.`rebuilt`", &before.last)
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_comparison_adds_no_statement_digests_for_its_tables() {
+    const DIGESTS: &str = "SELECT digest_text \
+         FROM performance_schema.events_statements_summary_by_digest \
+         WHERE digest_text REGEXP '^(SELECT|SHOW) .*`invoices`'";
+    let cluster = start_cluster(2).await;
+    run(&cluster, 0, "CREATE TABLE invoices (n INT PRIMARY KEY)").await;
+    compare(&cluster, 0, 0).await;
+    for instance in &cluster.instances {
+        let mut session = instance.admin_client().await.unwrap();
+        session.query_drop("SELECT n FROM shop.invoices").await.unwrap();
+        let digests: Vec<String> = session.query(DIGESTS).await.unwrap();
+        assert_eq!(digests, ["SELECT `n` FROM `shop` . `invoices`"]);
+    }
+}

@@ -10,7 +10,7 @@ use super::Worker;
 use crate::jobs::comparison::connections::{Connections, Interruption};
 use crate::jobs::comparison::ledger::Ledger;
 use crate::jobs::comparison::pass::{Pass, Reading, Target, Verdict};
-use crate::jobs::comparison::{IDLE_INTERVAL, message};
+use crate::jobs::comparison::{IDLE_INTERVAL, digests, message, peers};
 use crate::util::{lock, now_seconds};
 
 const SUPERVISION_INTERVAL: Duration = Duration::from_millis(50);
@@ -73,17 +73,7 @@ impl Worker<'_> {
             if let Some(open) = self.connections.take_if(|it| it.replicas == *available) {
                 open
             } else {
-                self.disconnect().await;
-                let primary = (
-                    self.term.primary,
-                    self.term.running.login.client_options().into(),
-                );
-                Connections::open(
-                    primary,
-                    self.replicas.logins(&self.agent.options),
-                    load_percent,
-                )
-                .await?
+                Box::pin(self.reconnect()).await?
             };
         pass.exclude_users(&connections.local_users);
         let progress =
@@ -99,6 +89,25 @@ impl Worker<'_> {
         }
         self.connections = Some(connections);
         Ok(())
+    }
+
+    async fn reconnect(&mut self) -> Result<Connections, Interruption> {
+        self.disconnect().await;
+        let options = &self.agent.options;
+        let primary = (
+            self.term.primary,
+            self.term.running.login.client_options().into(),
+        );
+        let (replicas, load_percent) = (self.replicas.logins(options), self.load_percent());
+        let connections = Connections::open(primary, replicas, load_percent).await?;
+        for (server, id) in connections.readers() {
+            let replica = self.replicas.members.iter().find(|it| it.uuid == server);
+            match replica {
+                Some(replica) => peers::exclude_from_digests(options, replica, id).await,
+                None => digests::exclude(self.agent, id).await,
+            }
+        }
+        Ok(connections)
     }
 
     /// Serves requests during a step, which can be long. Returns when the step must be cancelled.
