@@ -180,6 +180,19 @@ tests:
     eval_time: 24h
     exp_samples: [{labels: '{alertname="KatazukeInstancesNotCompared",namespace="db",cluster="late"}', value: 1}]
 
+- name: a long comparison warns only a day after it has stalled
+  interval: 1m
+  input_series:
+  - {series: 'katazuke_cluster_condition{namespace="db",cluster="large",condition="InstancesEqual",status="Unknown"}', values: '1x1500'}
+  - {series: 'katazuke_cluster_proven_equal_timestamp_seconds{namespace="db",cluster="large"}', values: '0x1500'}
+  - {series: 'katazuke_cluster_proof_in_progress{namespace="db",cluster="large"}', values: '1x59 0x1440'}
+  - {series: 'katazuke_leading', values: '1x1500'}
+  promql_expr_test:
+  - {expr: *firing, eval_time: 24h59m}
+  - expr: *firing
+    eval_time: 25h
+    exp_samples: [{labels: '{alertname="KatazukeInstancesNotCompared",namespace="db",cluster="large"}', value: 1}]
+
 - name: persistent errant transactions and lag warn per instance
   interval: 1m
   input_series:

@@ -9,12 +9,14 @@ use crate::rules::{CelRule, SizeLimit, rule};
 
 /// The condition that tells whether the instances have the same contents.
 pub const INSTANCES_EQUAL: &str = "InstancesEqual";
+/// Its reason while the proof is missing, and a comparison of all instances is advancing.
+pub const COMPARING: &str = "Comparing";
 
 /// The schedule and load of the comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ComparisonSpec {
-    /// Interval between full comparisons, such as 1d. 0 turns off all automatic comparisons, including those after DDL.
+    /// Time from the end of a full comparison to the start of the next, such as 1d. 0 turns off all automatic comparisons, including those after DDL.
     #[serde(default = "default_every", deserialize_with = "duration::deserialize")]
     #[schemars(with = "k8s_openapi::apimachinery::pkg::util::intstr::IntOrString")]
     pub every: String,

@@ -323,6 +323,9 @@ impl Comparer {
             Scope::Everything { account_selection } => {
                 self.visibility = Visibility::read(&mut servers.source, findings).await?;
                 self.report.tables = names::count_tables(&mut servers.source).await?;
+                if servers.are_instances() {
+                    self.report.estimated_rows = names::estimate_rows(&mut servers.source).await?;
+                }
                 if self.position.database.is_empty() {
                     let selection = account_selection.clone();
                     tasks.push(Task::Accounts { selection });

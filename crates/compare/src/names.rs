@@ -109,6 +109,19 @@ pub(crate) async fn count_tables(server: &mut Server) -> Result<u64, Error> {
     }
 }
 
+/// The number of rows in user tables, or 0 if the server rejects the query. Unlike `table_rows` in
+/// `information_schema`, this opens no table.
+pub(crate) async fn estimate_rows(server: &mut Server) -> Result<u64, Error> {
+    let query = format!(
+        "SELECT SUM(n_rows) FROM mysql.innodb_table_stats \
+         WHERE database_name NOT IN ({SYSTEM_DATABASES})"
+    );
+    match server.query_texts(&query).await {
+        Err(error) if error.code().is_some() && !error.is_interruption() => Ok(0),
+        result => Ok(result?.concat().parse().unwrap_or_default()),
+    }
+}
+
 /// The names in one database that any server has.
 #[derive(Default)]
 pub(crate) struct Listing {

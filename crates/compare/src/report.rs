@@ -33,6 +33,8 @@ pub struct Report {
     pub tables_done: u64,
     /// The number of rows that were read on the source.
     pub rows: u64,
+    /// The number of rows in all tables, by the primary's statistics. 0 if unknown.
+    pub estimated_rows: u64,
     /// The number of rows and definitions that changed too often to be compared.
     pub unsettled: u64,
 }

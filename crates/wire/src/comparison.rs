@@ -1,6 +1,8 @@
 //! The comparison of a cluster's instances with each other. The primary's agent compares and
 //! reports, and the operator decides what follows from a difference.
 
+use std::fmt;
+
 use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
 
@@ -16,13 +18,15 @@ pub struct Settings {
     pub load_percent: u8,
 }
 
-/// What an agent knows of the comparisons. Only the primary's is current. It has no progress
-/// figures, because every change causes a reconciliation pass.
+/// What an agent knows of the comparisons. Only the primary's is current. It rarely changes,
+/// because every change causes a reconciliation pass.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct State {
     /// Unix time at which the unfinished full comparison began.
     pub running_since_seconds: Option<u64>,
+    /// How far that comparison has come. Absent in its first minute, and from old agents.
+    pub progress: Option<Progress>,
     /// Why a comparison that is due cannot proceed, as a sentence.
     pub postponed: Option<String>,
     /// The last full comparison that finished, under this primary or an earlier one.
@@ -30,6 +34,43 @@ pub struct State {
     /// At most one per replica. It stays until the object compares equal, or until the replica or
     /// the primary is another server.
     pub differences: Vec<Difference>,
+}
+
+/// A sample of a running full comparison. While that advances, it is renewed at least hourly.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Progress {
+    /// Unix time of a step that advanced the comparison.
+    pub at_seconds: u64,
+    /// The servers that it can still prove equal.
+    pub equal: Vec<Uuid>,
+    /// Absent if InnoDB's statistics are missing or too low.
+    pub estimate: Option<Estimate>,
+}
+
+/// What the average speed so far predicts. It displays as a sentence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Estimate {
+    /// The share of the work that is done.
+    pub percent: u64,
+    /// The duration from start to end.
+    pub total_seconds: u64,
+}
+
+impl fmt::Display for Estimate {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (unit_seconds, unit) = match self.total_seconds / 3600 {
+            0..2 => (60, "minutes"),
+            2..48 => (3600, "hours"),
+            _ => (86_400, "days"),
+        };
+        write!(
+            formatter,
+            "About {}% is done, and the expected total duration is {} {unit}.",
+            self.percent,
+            self.total_seconds.div_ceil(unit_seconds).max(2)
+        )
+    }
 }
 
 /// A full comparison that has finished.

@@ -299,7 +299,10 @@ async fn enum_set_prefix_and_nullable_keys_are_read_in_bounded_ranges() {
     const KEY: &str = "PRIMARY KEY (k, n))";
     const PARTITIONS: &str = "v INT, PRIMARY KEY (k, n)) PARTITION BY HASH (n) PARTITIONS 3";
     let instances = Instances::start(&[Release::Mysql84, Release::Default]).await;
-    instances.write(DIGITS).await;
+    instances.write(&format!("{DIGITS}; ANALYZE TABLE digits")).await;
+    let mut first = everything(Checkpoint::default());
+    instances.finish(&mut first, 0, &[0]).await;
+    assert_eq!(first.report().estimated_rows, 1000);
     for server in &instances.servers {
         // A pushed condition would hide the rows that it rejects from the counters.
         let settings = "SET GLOBAL optimizer_switch='index_condition_pushdown=off', \

@@ -87,6 +87,7 @@ fn populate_all_families(metrics: &Metrics) {
         ackers,
         acknowledgements,
         settings_drifted,
+        proof_in_progress,
         proven_equal_at,
         evictions_held,
         surplus_instances,
@@ -138,6 +139,7 @@ fn populate_all_families(metrics: &Metrics) {
     }
     for gauge in [
         settings_drifted,
+        proof_in_progress,
         proven_equal_at,
         evictions_held,
         surplus_instances,

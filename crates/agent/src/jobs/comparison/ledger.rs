@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use compare::{Checkpoint, Report};
 use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
-use wire::comparison::{Difference, Outcome, State};
+use wire::comparison::{Difference, Outcome, Progress, State};
 
 use super::suspects::Suspects;
 
@@ -40,6 +40,7 @@ pub(super) struct Run {
     /// The servers that have taken part in every step.
     pub(super) present: BTreeSet<Uuid>,
     pub(super) checkpoint: Checkpoint,
+    pub(super) progress: Option<Progress>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -201,6 +202,7 @@ impl Ledger {
         };
         State {
             running_since_seconds: self.run.as_ref().map(|it| it.started_at_seconds),
+            progress: self.run.as_ref().and_then(|it| it.progress.clone()),
             postponed,
             last: self.last.clone(),
             differences: replicas.into_iter().filter_map(weakest).collect(),

@@ -6,12 +6,15 @@ use wire::{TopologyMember, source::Comparison};
 use super::ledger::{FINDINGS_PER_REPLICA_MAX, Ledger};
 use super::replicas::Replicas;
 
-pub(super) fn progress(report: &Report) -> Comparison {
+pub(super) fn progress(ledger: &Ledger, report: &Report) -> Comparison {
+    let run = ledger.run.as_ref();
+    let estimate = run.and_then(|it| it.progress.as_ref()?.estimate);
+    let estimate = estimate.map(|it| format!(" {it}")).unwrap_or_default();
     let message = if report.tables == 0 {
         "Listing the tables.".to_owned()
     } else {
         format!(
-            "Compared {} of {} ({}).",
+            "Compared {} of {} ({}).{estimate}",
             report.tables_done,
             count(report.tables, "table"),
             count(report.rows, "row")

@@ -8,6 +8,7 @@ mod ledger;
 mod message;
 mod pass;
 pub(crate) mod peers;
+mod progress;
 mod rebuilds;
 mod replicas;
 mod scanner;

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use wire::{comparison::Difference, quote};
 
 use super::ledger::Ledger;
+use super::progress;
 use super::suspects::Suspect;
 use crate::jobs::standby::comparison::user_accounts;
 
@@ -161,8 +162,12 @@ impl Pass {
                 .differing
                 .extend(found.iter().flat_map(|it| &it.differing));
             suspect.checkpoint = Some(Box::new(self.checkpoint.clone()));
-        } else if let (Target::Everything, Some(run)) = (&self.target, &mut ledger.run) {
+        } else if let (Target::Everything, Some(run)) = (&self.target, &mut ledger.run)
+            && run.checkpoint != self.checkpoint
+        {
             run.checkpoint = self.checkpoint.clone();
+            let (report, equal) = (self.comparer.report(), self.comparer.equal());
+            progress::sample(run, report, equal, reading.now_seconds);
         }
         Verdict::Recorded
     }

@@ -44,7 +44,7 @@ impl Schedule {
                 && (!ledger.attempted.contains(server)
                     || since(last.finished_at_seconds) >= RETRY_SECONDS)
         };
-        since(last.started_at_seconds)
+        since(last.finished_at_seconds)
             >= self.every_seconds - spread % (self.every_seconds / 10 + 1)
             || ledger.suspects.is_incomplete
             || replicas.iter().chain(&ledger.primary).any(is_uncompared)
@@ -89,5 +89,26 @@ mod tests {
                 "{schedule:?}"
             );
         }
+    }
+
+    #[test]
+    fn a_comparison_that_outlasts_the_interval_is_followed_by_a_whole_interval() {
+        const DAY: u64 = 86400;
+        let ledger = Ledger {
+            last: Some(Outcome {
+                finished_at_seconds: 40 * DAY,
+                ..Outcome::default()
+            }),
+            ..Ledger::default()
+        };
+        let is_due = |day: u64| {
+            let schedule = Schedule {
+                every_seconds: 7 * DAY,
+                now_seconds: day * DAY,
+                stable_seconds: DAY,
+            };
+            schedule.is_due(&ledger, &BTreeSet::new())
+        };
+        assert_eq!([40, 46, 47].map(is_due), [false, false, true]);
     }
 }

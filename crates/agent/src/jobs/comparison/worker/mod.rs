@@ -326,6 +326,7 @@ impl<'a> Worker<'a> {
             is_requested,
             present,
             checkpoint: compare::Checkpoint::default(),
+            progress: None,
         });
     }
 

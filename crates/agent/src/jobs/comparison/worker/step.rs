@@ -77,7 +77,7 @@ impl Worker<'_> {
             };
         pass.exclude_users(&connections.local_users);
         let progress =
-            (pass.target == Target::Everything).then(|| message::progress(pass.comparer.report()));
+            (pass.target == Target::Everything).then(|| message::progress(&self.ledger, pass.comparer.report()));
         tokio::select! {
             biased;
             () = self.supervise(progress) => return Err(Interruption::Cancelled),

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use api::{ComparisonSpec, INSTANCES_EQUAL};
+use gtid::Uuid;
 use k8s_openapi::jiff::Timestamp;
 use katazuke_core::conditions::Condition;
 use katazuke_core::record::Ordinal;
@@ -14,6 +15,8 @@ use crate::agents::AgentSnapshot;
 
 /// A proof lasts for two intervals, but at least this long.
 const PROOF_SECONDS_MIN: u64 = 24 * 3600;
+/// A comparison that has not advanced for this long has stalled.
+const STALL_SECONDS: u64 = 6 * 3600;
 
 /// What the primary's agent knows.
 pub(in crate::cluster::ha) enum PrimaryReport {
@@ -38,18 +41,28 @@ impl PrimaryReport {
             return None;
         };
         let last = state.last.as_ref()?;
-        (last.skipped.is_empty() && covers_all_instances(observed, last)).then(|| started_at(last))
+        (last.skipped.is_empty() && covers_all_instances(observed, &last.equal)).then(|| started_at(last))
     }
 }
 
-fn covers_all_instances(observed: &Observed, outcome: &Outcome) -> bool {
+fn covers_all_instances(observed: &Observed, equal: &[Uuid]) -> bool {
     let mut members = observed
         .record
         .primary
         .iter()
         .chain(&observed.record.ackers);
-    outcome.equal.len() >= observed.spec.replicas.max(2) as usize
-        && members.all(|member| outcome.equal.contains(&member.uuid))
+    equal.len() >= observed.spec.replicas.max(2) as usize
+        && members.all(|member| equal.contains(&member.uuid))
+}
+
+/// Whether a running comparison is on its way to a proof. One that follows an incomplete comparison
+/// probably skips the same objects, and must not silence the alert.
+fn is_advancing(observed: &Observed, state: &State, now_seconds: u64) -> bool {
+    state.last.as_ref().is_none_or(|it| it.skipped.is_empty())
+        && state.progress.as_ref().is_some_and(|it| {
+            now_seconds.abs_diff(it.at_seconds) < STALL_SECONDS
+                && covers_all_instances(observed, &it.equal)
+        })
 }
 
 fn started_at(outcome: &Outcome) -> Timestamp {
@@ -81,7 +94,8 @@ pub(super) fn condition(
         }
         (None, PrimaryReport::Current(state)) => {
             let (status, reason, result) = judge(observed, spec, state, now_seconds);
-            let next = status.is_none().then(|| next_step(observed, spec, state));
+            let has_next = status.is_none_or(|is_equal| is_equal && state.progress.is_some());
+            let next = has_next.then(|| next_step(observed, spec, state, now_seconds));
             (status, reason, result + &next.unwrap_or_default())
         }
     };
@@ -110,7 +124,12 @@ fn judge(
         return (Some(false), "RowsDiffer", message);
     }
     let interval = spec.interval_seconds();
-    let unproven = |reason, message| (None, interval.map_or("Disabled", |_| reason), message);
+    let advances = is_advancing(observed, state, now_seconds);
+    let unproven = |reason, message| match interval {
+        None => (None, "Disabled", message),
+        Some(_) if advances => (None, api::COMPARING, message),
+        Some(_) => (None, reason, message),
+    };
     let Some(last) = &state.last else {
         return unproven(
             "NotCompared",
@@ -118,7 +137,7 @@ fn judge(
         );
     };
     let at = started_at(last);
-    if !covers_all_instances(observed, last) {
+    if !covers_all_instances(observed, &last.equal) {
         let message = format!(
             "Not every instance has been proven equal since it joined or was repaired. The last \
              comparison was at {at}."
@@ -131,7 +150,9 @@ fn judge(
         return unproven("Incomplete", message);
     }
     let lifetime = PROOF_SECONDS_MIN.max(interval.unwrap_or(0).saturating_mul(2));
-    if now_seconds.saturating_sub(last.finished_at_seconds) > lifetime {
+    // A proof does not age while the next comparison advances, however long that takes.
+    let next_start = state.running_since_seconds.filter(|_| advances);
+    if next_start.unwrap_or(now_seconds).saturating_sub(last.finished_at_seconds) > lifetime {
         return unproven(
             "Overdue",
             format!("The instances were last proven equal at {at}."),
@@ -146,12 +167,28 @@ fn judge(
 }
 
 /// Returns a sentence with a leading space.
-fn next_step(observed: &Observed, spec: &ComparisonSpec, state: &State) -> String {
+fn next_step(observed: &Observed, spec: &ComparisonSpec, state: &State, now_seconds: u64) -> String {
     let compare = command(observed, "compare");
+    let progress = state.progress.as_ref();
     if let Some(cause) = &state.postponed {
         format!(" {cause}")
+    } else if progress.is_some_and(|it| !covers_all_instances(observed, &it.equal)) {
+        format!(
+            " The running comparison does not cover every instance. To start over with all of \
+             them, run: {compare} --instances"
+        )
+    } else if progress.is_some_and(|it| now_seconds.abs_diff(it.at_seconds) >= STALL_SECONDS) {
+        format!(
+            " The running comparison has not advanced for more than {} hours. To shorten its \
+             pauses, raise spec.comparison.loadPercent.",
+            STALL_SECONDS / 3600
+        )
     } else if state.running_since_seconds.is_some() {
-        " A comparison is running. To speed it up, raise spec.comparison.loadPercent.".to_owned()
+        let estimate = progress.and_then(|it| it.estimate);
+        let estimate = estimate.map(|it| format!(" {it}")).unwrap_or_default();
+        format!(
+            " A comparison is running.{estimate} To speed it up, raise spec.comparison.loadPercent."
+        )
     } else if spec.interval_seconds().is_none() {
         format!(" spec.comparison.every is 0. To compare once, run: {compare} --instances")
     } else {
@@ -168,6 +205,8 @@ pub(super) fn command(observed: &Observed, subcommand: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use wire::comparison::{Estimate, Progress};
+
     use super::*;
 
     #[test]
@@ -206,6 +245,49 @@ mod tests {
             assert_eq!(condition.status, (expected == "Equal").then_some(true));
             let was_proven = !matches!(expected, "Incomplete" | "NotCompared");
             assert_eq!(report.proven_equal_at(&observed).is_some(), was_proven);
+        }
+    }
+
+    #[test]
+    fn the_condition_follows_the_progress_of_a_long_comparison() {
+        const DAY: u64 = 24 * 3600;
+        const ESTIMATE: &str = "About 57% is done, and the expected total duration is 40 days.";
+        let snapshot = "spec: replicas=3\nrecord: v=3 e=1 primary=0/a k=1 ackers=1/b,2/c\n";
+        let observed = scenario::parse_snapshot(snapshot).unwrap();
+        let record = &observed.record;
+        let members = record.primary.iter().chain(&record.ackers);
+        let uuids: Vec<_> = members.map(|member| member.uuid).collect();
+        // The last comparison ended on day 0, and today is day 30.
+        for (proven, skipped, covered, start_day, step_day, reason, text) in [
+            (3, 0, 3, 7, 30, "Equal", ESTIMATE),
+            (3, 0, 3, 20, 30, "Comparing", ESTIMATE),
+            (2, 0, 3, 7, 30, "Comparing", ESTIMATE),
+            (3, 1, 3, 7, 30, "Incomplete", ESTIMATE),
+            (3, 0, 3, 7, 29, "Overdue", "has not advanced"),
+            (2, 0, 2, 7, 30, "NotCompared", "does not cover"),
+        ] {
+            let report = PrimaryReport::Current(Box::new(State {
+                running_since_seconds: Some(start_day * DAY),
+                progress: Some(Progress {
+                    at_seconds: step_day * DAY,
+                    equal: uuids[..covered].to_vec(),
+                    estimate: Some(Estimate {
+                        percent: 57,
+                        total_seconds: 40 * DAY,
+                    }),
+                }),
+                last: Some(Outcome {
+                    equal: uuids[..proven].to_vec(),
+                    skipped: vec!["a table".to_owned(); skipped],
+                    ..Outcome::default()
+                }),
+                ..State::default()
+            }));
+            let spec = ComparisonSpec::default();
+            let condition = condition(&observed, &spec, &report, 30 * DAY).unwrap();
+            assert_eq!(condition.reason, reason);
+            assert_eq!(condition.status, (reason == "Equal").then_some(true));
+            assert!(condition.message.contains(text), "{}", condition.message);
         }
     }
 }
