@@ -2,15 +2,11 @@
 //! each table, and leave no room for the application's.
 
 use crate::sql::accounts::{AGENT_USER, is_replication_user};
-use crate::sql::session::Session;
-use crate::state::Agent;
+use crate::sql::session::{Login, Session};
 
 /// Ends the instrumentation of a reading session on this instance. Its state and its metadata locks
 /// stay visible. The comparison proceeds even if this fails.
-pub(crate) async fn exclude(agent: &Agent, connection_id: u32) {
-    let Some(running) = agent.mysqld_slot.running() else {
-        return;
-    };
+pub(crate) async fn exclude(login: &Login, connection_id: u32) {
     // `super_read_only` permits this statement.
     let statement = format!(
         "UPDATE performance_schema.threads SET instrumented='NO' \
@@ -18,7 +14,7 @@ pub(crate) async fn exclude(agent: &Agent, connection_id: u32) {
         is_replication_user("processlist_user")
     );
     let update = async {
-        let mut session = Session::open(running.login.clone()).await?;
+        let mut session = Session::open(login.clone()).await?;
         session.execute("SET SESSION sql_log_bin=0").await?;
         session.execute(&statement).await
     };

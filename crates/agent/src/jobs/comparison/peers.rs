@@ -65,7 +65,8 @@ pub(crate) async fn answer(agent: &Agent, request: Request) -> Result<Response, 
     match request.action {
         Action::Check { primary } => response.obstacle = obstacle(agent, primary),
         Action::ExcludeFromDigests { connection_id } => {
-            digests::exclude(agent, connection_id).await;
+            let running = agent.mysqld_slot.running().ok_or("mysqld is not running")?;
+            digests::exclude(&running.login, connection_id).await;
         }
         Action::Load => response.ledger = Some(load(&agent.options)),
         Action::Store(ledger) => {

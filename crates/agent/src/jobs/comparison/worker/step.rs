@@ -104,7 +104,7 @@ impl Worker<'_> {
             let replica = self.replicas.members.iter().find(|it| it.uuid == server);
             match replica {
                 Some(replica) => peers::exclude_from_digests(options, replica, id).await,
-                None => digests::exclude(self.agent, id).await,
+                None => digests::exclude(&self.term.running.login, id).await,
             }
         }
         Ok(connections)

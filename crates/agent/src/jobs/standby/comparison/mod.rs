@@ -16,6 +16,7 @@ use wire::source::{Comparison, SourceState};
 
 use super::provider::PROVIDER_USERS;
 use super::source::Source;
+use crate::jobs::comparison::digests;
 use crate::options::Options;
 use crate::sql::accounts::{ADMIN_USER, AGENT_USER, READER_USER, is_replication_account};
 use crate::sql::quote;
@@ -229,7 +230,12 @@ impl Service<'_> {
             .pass(Some(&login.password));
         let limit = source.config.bytes_per_second();
         let servers = Servers::connect(source.client_options().into(), local.into(), limit).await;
-        servers.map_err(Interruption::failed)
+        let servers = servers.map_err(Interruption::failed)?;
+        // The source's Performance Schema is not the agent's to change.
+        if let Some((_, standby)) = servers.connection_ids().pop() {
+            digests::exclude(login, standby).await;
+        }
+        Ok(servers)
     }
 
     async fn finish(&mut self, run: Run) {
