@@ -26,6 +26,13 @@ const OPEN_TABLES_MAX: u64 = 65_536;
 /// the usual need several times, because they share it with each other and with temporary tables.
 const BYTES_PER_CONNECTION: u64 = 4 * MIB;
 const BYTES_PER_OPEN_TABLE: u64 = MIB / 2;
+/// MySQL's default for `replica_parallel_workers`.
+const WORKERS_MIN: u64 = 4;
+/// A change of primary stops or starts each worker, and writes its row in `slave_worker_info`.
+const WORKERS_MAX: u64 = 32;
+const BYTES_PER_WORKER: u64 = 16 * MIB;
+/// MySQL's default for `innodb_online_alter_log_max_size`.
+const ALTER_LOG_BYTES_MIN: u64 = 128 * MIB;
 const SESSION_BUFFERS: [&str; 5] = [
     "sort_buffer_size",
     "join_buffer_size",
@@ -45,6 +52,11 @@ pub(crate) fn derive(options: &Options, file: &OptionFile) -> Vec<Setting> {
         && let Ok((_, files_max)) = getrlimit(Resource::RLIMIT_NOFILE)
     {
         sizes.extend(capacities(memory, files_max, file));
+    }
+    if let Some(memory) = memory {
+        sizes.extend(applier_workers(memory, file).map(|it| ("replica_parallel_workers", it)));
+        let alter_log = alter_log_bytes(memory, disk.total_bytes);
+        sizes.push(("innodb_online_alter_log_max_size", alter_log));
     }
     if is_volume_known {
         // Logs are purged in whole files.
@@ -122,21 +134,42 @@ const fn buffer_pool_budget(memory: u64) -> u64 {
     memory.saturating_sub(BASE_MEMORY_BYTES) / 3 * 2
 }
 
+/// The memory that neither the buffer pool nor an idle server needs.
+fn spare_memory(memory: u64, file: &OptionFile) -> u64 {
+    let configured = file.get("innodb_buffer_pool_size");
+    let pool = match configured.and_then(wire::variables::parse_size) {
+        // A smaller pool may have been chosen because the sessions need the memory.
+        Some(pool) => pool.max(buffer_pool_budget(memory)),
+        None if file.is_enabled("innodb_dedicated_server") => memory / 4 * 3,
+        None => buffer_pool_budget(memory),
+    };
+    memory
+        .saturating_sub(BASE_MEMORY_BYTES)
+        .saturating_sub(pool)
+}
+
+/// A replica commits at most one transaction per worker with each fsync, and the primary one per
+/// session. Workers mostly wait for the disk, so their number follows the memory and not the CPUs.
+fn applier_workers(memory: u64, file: &OptionFile) -> Option<u64> {
+    let workers = spare_memory(memory, file) / BYTES_PER_WORKER / WORKERS_MIN * WORKERS_MIN;
+    let has_alias = file.get("slave_parallel_workers").is_some();
+    (workers > WORKERS_MIN && !has_alias).then_some(workers.min(WORKERS_MAX))
+}
+
+/// An online `ALTER TABLE` fails if the concurrent writes exceed this log. The log grows on demand in
+/// `tmpdir`, whose limit follows the volume. Its rest is applied under a table lock, hence the cap.
+fn alter_log_bytes(memory: u64, volume_bytes: u64) -> u64 {
+    let bytes = (memory / 4).min(volume_bytes / 20);
+    (bytes / MIB * MIB).clamp(ALTER_LOG_BYTES_MIN, 4 * GIB)
+}
+
 /// Returns the limits on connections and cached tables that can exceed MySQL's defaults.
 ///
 /// mysqld requests five file descriptors per connection, or else ten plus one per connection and two
 /// per open table. Beyond `files_max`, it would shrink the table cache, even below its default.
 fn capacities(memory: u64, files_max: u64, file: &OptionFile) -> Vec<(&'static str, u64)> {
     let configured = |name| file.get(name).and_then(wire::variables::parse_size);
-    let pool = match configured("innodb_buffer_pool_size") {
-        // A smaller pool may have been chosen because the sessions need the memory.
-        Some(pool) => pool.max(buffer_pool_budget(memory)),
-        None if file.is_enabled("innodb_dedicated_server") => memory / 4 * 3,
-        None => buffer_pool_budget(memory),
-    };
-    let spare = memory
-        .saturating_sub(BASE_MEMORY_BYTES)
-        .saturating_sub(pool);
+    let spare = spare_memory(memory, file);
     let files = configured("open_files_limit").filter(|it| *it > 0);
     let files = files.unwrap_or(files_max).min(files_max).saturating_sub(10);
     let buffers = SESSION_BUFFERS.into_iter().filter_map(configured);
@@ -204,6 +237,28 @@ mod tests {
             let values: Vec<u64> = limits.into_iter().map(|(_, value)| value).collect();
             assert_eq!(values, expected, "{gibibytes} GiB, {files_max}, {my_cnf}");
         }
+    }
+
+    #[test]
+    fn applier_workers_follow_the_spare_memory() {
+        for (memory, my_cnf, expected) in [
+            (768 * MIB, "", None),
+            (GIB, "", Some(8)),
+            (2 * GIB, "", Some(32)),
+            (512 * GIB, "", Some(32)),
+            (2 * GIB, "innodb_buffer_pool_size=1536M", None),
+            (2 * GIB, "slave-parallel-workers=2", None),
+        ] {
+            let workers = applier_workers(memory, &OptionFile::parse(my_cnf));
+            assert_eq!(workers, expected, "{memory}, {my_cnf}");
+        }
+    }
+
+    #[test]
+    fn the_alter_log_follows_memory_and_volume() {
+        let sizes = [(1, 1), (2, 0), (2, 100), (64, 20), (64, 1024)]
+            .map(|(memory, volume)| alter_log_bytes(memory * GIB, volume * GIB) / MIB);
+        assert_eq!(sizes, [128, 128, 512, 1024, 4096]);
     }
 
     #[test]

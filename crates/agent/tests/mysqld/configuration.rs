@@ -333,7 +333,10 @@ async fn sizes_follow_memory_and_oom_kill_is_named() {
     let instance = &mut cluster.instances[0];
     let events = instance.path("memory.events");
     fs::write(&events, "oom 5\noom_kill 2\n").unwrap();
-    mount(instance, "innodb_redo_log_capacity=40M");
+    mount(
+        instance,
+        "innodb_redo_log_capacity=40M\ninnodb_online_alter_log_max_size=7M",
+    );
     instance.kill_agent();
     instance.arguments = vec!["--memory-bytes=4294967296".to_owned()];
     instance.start();
@@ -348,6 +351,8 @@ async fn sizes_follow_memory_and_oom_kill_is_named() {
     assert_eq!(select(&cluster.instances[0], values).await, "2304|256|40");
     let limits = "@@max_connections, @@GLOBAL.max_user_connections, @@table_open_cache";
     assert_eq!(select(&cluster.instances[0], limits).await, "298|282|4000");
+    let writes = "@@replica_parallel_workers, @@innodb_online_alter_log_max_size >> 20";
+    assert_eq!(select(&cluster.instances[0], writes).await, "32|7");
     assert_eq!(cluster.kill_mysqld(0).await.warnings, []);
     cluster.boot(0).await;
     fs::write(&events, "oom 6\noom_kill 3\n").unwrap();
