@@ -9,11 +9,12 @@ use crate::tier::{Cluster, WAIT_TIMEOUT, instance::Instance};
 
 const VOLUME_MIB: u64 = 400;
 
-async fn start_on_small_volumes() -> Cluster {
+async fn start_on_small_volumes(replicas: &[usize], setting: &str) -> Cluster {
     let mut cluster = Cluster::start_empty(0).await;
-    for ordinal in 0..3 {
+    for ordinal in 0..=replicas.len() {
         let mut instance = Instance::new(cluster.directory.path(), cluster.ca(), ordinal);
         instance.volume_bytes = Some(VOLUME_MIB << 20);
+        instance.append_to_my_cnf(setting);
         instance.start();
         instance
             .wait_for_state("empty volume", |state| state.volume == VolumeState::Empty)
@@ -21,14 +22,15 @@ async fn start_on_small_volumes() -> Cluster {
         cluster.instances.push(instance);
     }
     cluster.bootstrap().await;
-    for replica in [1, 2] {
+    for &replica in replicas {
         let donor = cluster.endpoint(0).await;
         cluster.send(replica, Command::Clone { donor }).await;
         cluster.join(replica, 0).await;
     }
-    cluster.execute(0, Command::SemiSync { k: 1 }).await;
-    cluster.enable_writes(0, 1).await;
-    cluster.publish_topology(0, 1, &[1, 2]).await;
+    let k = u32::from(!replicas.is_empty());
+    cluster.execute(0, Command::SemiSync { k }).await;
+    cluster.enable_writes(0, k).await;
+    cluster.publish_topology(0, k, replicas).await;
     let schema = "CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY, v INT, b LONGBLOB); \
                   INSERT INTO d.t VALUES (1, 0, REPEAT('x', 512 * 1024))";
     run_as_admin(&cluster, 0, schema).await;
@@ -68,7 +70,7 @@ async fn wait_for_warning(cluster: &Cluster, ordinal: usize, reason: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn five_volumes_of_binlogs_stop_neither_writes_nor_failover() {
-    let cluster = start_on_small_volumes().await;
+    let cluster = start_on_small_volumes(&[1, 2], "").await;
     write_binlogs(&cluster, 0, 5 * VOLUME_MIB).await;
     for ordinal in 0..3 {
         wait_for_warning(&cluster, ordinal, "BinlogsPurgedEarly").await;
@@ -102,10 +104,14 @@ async fn five_volumes_of_binlogs_stop_neither_writes_nor_failover() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stalled_replica_fills_no_volume_and_errant_transactions_are_kept() {
-    let cluster = start_on_small_volumes().await;
+    let cluster = start_on_small_volumes(&[1, 2], "").await;
     wait_until_applied(&cluster, 2, 0).await;
     run_as_admin(&cluster, 2, "STOP REPLICA SQL_THREAD").await;
-    write_binlogs(&cluster, 0, VOLUME_MIB * 3 / 2).await;
+    let below_limit = VOLUME_MIB / 6;
+    write_binlogs(&cluster, 0, below_limit).await;
+    wait_for_warning(&cluster, 2, "RelayLogFilling").await;
+    assert!(!cluster.server(2).await.replication.unwrap().relay_log_full);
+    write_binlogs(&cluster, 0, VOLUME_MIB * 3 / 2 - below_limit).await;
     wait_for_warning(&cluster, 2, "RelayLogFull").await;
     cluster.execute(2, Command::Fence).await;
     let received = cluster.server(2).await.received();
@@ -140,4 +146,17 @@ async fn stalled_replica_fills_no_volume_and_errant_transactions_are_kept() {
         purged_gtids(&cluster, 1).await.only(cluster.uuid(1).await),
         GtidSet::default()
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_expiry_a_warning_precedes_the_purge_that_prevents_a_full_disk() {
+    let cluster = start_on_small_volumes(&[], "binlog_expire_logs_auto_purge=OFF").await;
+    let purged = purged_gtids(&cluster, 0).await;
+    let free = cluster.state(0).await.disk.free_bytes >> 20;
+    write_binlogs(&cluster, 0, free * 3 / 5).await;
+    wait_for_warning(&cluster, 0, "BinlogsFillingVolume").await;
+    assert_eq!(purged_gtids(&cluster, 0).await, purged);
+    write_binlogs(&cluster, 0, free * 3 / 5).await;
+    wait_for_warning(&cluster, 0, "BinlogsPurgedEarly").await;
+    assert_ne!(purged_gtids(&cluster, 0).await, purged);
 }

@@ -16,11 +16,14 @@ use std::{
 
 use futures::future::join_all;
 use gtid::GtidSet;
+use server::option_file::OptionFile;
 use tokio::time::sleep;
+use wire::variables::parse_size;
 use wire::{MysqldState, PeerStatus, ServerState, Topology, TopologyMember, layout};
 
 use crate::error::{CommandError, failed_to};
 use crate::jobs::peer_client::request_peer_status;
+use crate::mysqld::my_cnf;
 use crate::options::Options;
 use crate::sql::accounts::replication_user_name;
 use crate::sql::session::{Session, SqlError, column_text};
@@ -32,7 +35,7 @@ use crate::volume::disk_space::read_disk_space;
 use crate::volume::live_binlog::file_number;
 use crate::volume::on_disk::read_log_index;
 use file_sizes::FileSizes;
-use plan::{AppliedGtids, Hold, Pressure, excess_files, plan_purge};
+use plan::{AppliedGtids, Hold, Pressure, emergency_files, excess_files, is_expiry_disabled, plan_purge};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -59,6 +62,14 @@ const PURGED_EARLY: Warning = Warning {
 };
 const PURGE_BLOCKED: Warning = Warning {
     reason: "BinlogPurgeBlocked",
+    duration: Duration::from_mins(1),
+};
+const BINLOGS_FILLING: Warning = Warning {
+    reason: "BinlogsFillingVolume",
+    duration: Duration::from_mins(1),
+};
+const RELAY_LOG_FILLING: Warning = Warning {
+    reason: "RelayLogFilling",
     duration: Duration::from_mins(1),
 };
 const RELAY_LOG_FULL: Warning = Warning {
@@ -146,6 +157,26 @@ impl BinlogPurger {
         let excess = reading
             .unwrap_or_else(|error| Err(error.into()))
             .map_err(failed_to("read the binlogs"))?;
+        if excess.is_expiry_disabled {
+            self.warn(
+                &BINLOGS_FILLING,
+                "Binary logs use more space than is free, and their expiry is disabled. To prevent \
+                 a full disk, the agent can purge the oldest once less than 10% of the volume is \
+                 free. Run PURGE BINARY LOGS or increase spec.storage.size.",
+            );
+        }
+        if server.replication.as_ref().is_some_and(|it| !it.applier)
+            && let Some(limit) = read_relay_log_limit(&self.agent.options).await
+            && excess.relay_log_bytes > limit / 2
+        {
+            self.warn(
+                &RELAY_LOG_FILLING,
+                "The applier is stopped, and the relay logs use over half of \
+                 relay_log_space_limit. At the limit, the replica stops acknowledging commits, \
+                 which can stop writes. Take the action in status.why, and postpone bulk writes \
+                 until the replica is repaired.",
+            );
+        }
         self.has_excess = !excess.gtids.is_empty();
         if !self.has_excess {
             return Ok(());
@@ -210,7 +241,7 @@ impl BinlogPurger {
             tracing::info!(first_kept, "purged binlogs to free disk space");
             self.warn(
                 &PURGED_EARLY,
-                "Binary logs were purged ahead of binlog_expire_logs_seconds to keep the volume \
+                "Binary logs were purged ahead of their configured retention to keep the volume \
                  from filling up. Replicas and binlog readers that fall behind need a new copy of \
                  the data sooner. Increase spec.storage.size or lower the retention.",
             );
@@ -273,6 +304,13 @@ impl BinlogPurger {
     }
 }
 
+/// The limit with which mysqld started, if any. It cannot change while mysqld runs.
+async fn read_relay_log_limit(options: &Options) -> Option<u64> {
+    let text = tokio::fs::read_to_string(options.server_cnf_path()).await;
+    let file = OptionFile::parse(&text.ok()?);
+    parse_size(file.get("relay_log_space_limit")?).filter(|it| *it > 0)
+}
+
 async fn is_present(path: &std::path::Path) -> bool {
     tokio::fs::try_exists(path).await.unwrap_or(true)
 }
@@ -286,28 +324,42 @@ struct ExcessBinlogs {
     gtids: Vec<GtidSet>,
     /// How many files cause critical pressure.
     critical: usize,
+    /// The binlogs exceed their share, but the settings ask to keep them.
+    is_expiry_disabled: bool,
+    relay_log_bytes: u64,
 }
 
 fn read_excess(options: &Options, known: &mut LogSizes) -> io::Result<ExcessBinlogs> {
     // A game day's ballast must not cost binlogs. It may appear or vanish during the check.
     let ballast = || fs::metadata(options.ballast_path()).map_or(0, |file| file.len());
     let ballast_before = ballast();
-    let free_bytes = read_disk_space(&options.datadir).free_bytes;
+    let disk = read_disk_space(&options.datadir);
+    let free_bytes = disk.free_bytes;
     if free_bytes < FREE_BYTES_MIN {
         return Ok(ExcessBinlogs::default());
     }
     let free_bytes = free_bytes.saturating_add(ballast_before.max(ballast()));
     // The applier will copy the relay logs to the binlogs while the receiver refills them.
-    let free_bytes = free_bytes.saturating_sub(relay_log_bytes(options, &mut known.relay_logs));
+    let relay_log_bytes = relay_log_bytes(options, &mut known.relay_logs);
+    let free_bytes = free_bytes.saturating_sub(relay_log_bytes);
     let paths =
         read_log_index(&options.datadir, layout::BINLOG_BASENAME).map_err(io::Error::other)?;
     let sizes = known.binlogs.read(&paths);
-    let count = excess_files(&sizes, free_bytes, Pressure::High).min(BATCH_FILES_MAX);
+    let mut count = excess_files(&sizes, free_bytes, Pressure::High);
+    // The expiry settings are dynamic, so they follow the mounted file. If that is unreadable, only
+    // the purge that prevents a full disk goes ahead.
+    let is_expiry_disabled = count > 0
+        && my_cnf::read_mounted(options)
+            .ok()
+            .is_none_or(|text| is_expiry_disabled(&OptionFile::parse(&text.unwrap_or_default())));
+    if is_expiry_disabled {
+        count = emergency_files(&sizes, free_bytes, disk.total_bytes);
+    }
     let previous = |path| read_previous_gtids(File::open(path)?).map_err(io::Error::other);
     let gtids = paths
         .iter()
         .skip(1)
-        .take(count)
+        .take(count.min(BATCH_FILES_MAX))
         .map(previous)
         .collect::<io::Result<_>>()?;
     let critical = excess_files(&sizes, free_bytes, Pressure::Critical);
@@ -315,6 +367,8 @@ fn read_excess(options: &Options, known: &mut LogSizes) -> io::Result<ExcessBinl
         paths,
         gtids,
         critical,
+        is_expiry_disabled,
+        relay_log_bytes,
     })
 }
 

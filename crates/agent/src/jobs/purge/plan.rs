@@ -2,6 +2,8 @@
 //! growing data, and a volume with room keeps the configured retention.
 
 use gtid::GtidSet;
+use server::option_file::OptionFile;
+use wire::variables::parse_size;
 
 /// Rollbacks and their proofs read the last two binlogs (re-0).
 const RETAINED_FILES: usize = 2;
@@ -75,12 +77,33 @@ impl AppliedGtids {
 
 /// Returns how many of the oldest files must go to end `pressure`.
 pub(super) fn excess_files(sizes: &[u64], free_bytes: u64, pressure: Pressure) -> usize {
-    let mut used: u64 = sizes.iter().sum();
+    let used: u64 = sizes.iter().sum();
     let space = used.saturating_add(free_bytes);
     let limit = match pressure {
         Pressure::High => space / 2,
         Pressure::Critical => space / 4 * 3,
     };
+    files_above(sizes, limit)
+}
+
+/// Whether the settings ask mysqld to keep every binlog.
+pub(super) fn is_expiry_disabled(file: &OptionFile) -> bool {
+    file.get("binlog_expire_logs_auto_purge") == Some("0")
+        || file.is_enabled("skip_binlog_expire_logs_auto_purge")
+        || file.is_enabled("disable_binlog_expire_logs_auto_purge")
+        || file.get("binlog_expire_logs_seconds").and_then(parse_size) == Some(0)
+}
+
+/// Returns how many files must go although expiry is disabled: those that cause critical pressure
+/// and also use the last tenth of the volume. That tenth is three files of the default size.
+pub(super) fn emergency_files(sizes: &[u64], free_bytes: u64, total_bytes: u64) -> usize {
+    let space = free_bytes.saturating_add(sizes.iter().sum());
+    let critical = excess_files(sizes, free_bytes, Pressure::Critical);
+    critical.min(files_above(sizes, space.saturating_sub(total_bytes / 10)))
+}
+
+fn files_above(sizes: &[u64], limit: u64) -> usize {
+    let mut used: u64 = sizes.iter().sum();
     let older = &sizes[..sizes.len().saturating_sub(RETAINED_FILES)];
     let excess = older.iter().take_while(|size| {
         let is_excess = used > limit;
@@ -124,6 +147,28 @@ mod tests {
         assert_eq!(excess(&[10; 10], 20), [4, 1]);
         assert_eq!(excess(&[1, 500, 500], 0), [1, 1]);
         assert_eq!(excess(&[], 0), [0, 0]);
+    }
+
+    #[test]
+    fn without_expiry_only_a_nearly_full_volume_costs_files() {
+        let counts = [60, 20, 19, 5].map(|free| emergency_files(&[10; 10], free, 200));
+        assert_eq!(counts, [0, 0, 1, 2]);
+        // The data fills this volume, and not the binlogs.
+        assert_eq!(emergency_files(&[10; 10], 60, 1000), 0);
+    }
+
+    #[test]
+    fn recognizes_each_way_to_disable_expiry() {
+        for (my_cnf, expected) in [
+            ("binlog_expire_logs_seconds=604800", false),
+            ("binlog_expire_logs_auto_purge=ON", false),
+            ("loose-binlog-expire-logs-auto-purge=OFF", true),
+            ("skip-binlog-expire-logs-auto-purge", true),
+            ("binlog_expire_logs_seconds=0", true),
+        ] {
+            let file = OptionFile::parse(my_cnf);
+            assert_eq!(is_expiry_disabled(&file), expected, "{my_cnf}");
+        }
     }
 
     fn through(last: u32) -> GtidSet {
