@@ -13,12 +13,16 @@ use crate::sql::observe::{is_source_channel, strip_attempt_count};
 use crate::sql::quote;
 use crate::sql::session::{Session, SqlError, column_text, first_text};
 
+const APPLIER_ADVICE: &str = "The agent retries the transaction. To correct the standby, see \
+     docs/guide/migrate.md#an-applier-error";
+
 #[derive(Debug, Clone, Default)]
 pub(super) struct ChannelStatus {
     pub(super) source: Option<Uuid>,
     /// `Replica_IO_Running`: `Yes`, `No` or `Connecting`.
     pub(super) receiver: String,
     pub(super) is_applying: bool,
+    pub(super) has_applier_failed: bool,
     pub(super) retrieved: GtidSet,
     pub(super) lag_seconds: Option<u64>,
     pub(super) error: Option<String>,
@@ -42,9 +46,11 @@ impl ChannelStatus {
             source: text("Source_UUID").parse().ok(),
             receiver: text("Replica_IO_Running"),
             is_applying: text("Replica_SQL_Running") == "Yes",
+            has_applier_failed: applier_error.is_some(),
             retrieved: text("Retrieved_Gtid_Set").parse().unwrap_or_default(),
             lag_seconds: text("Seconds_Behind_Source").parse().ok(),
             error: applier_error
+                .map(|it| format!("{}. {APPLIER_ADVICE}", it.trim_end_matches('.')))
                 .or_else(|| error("Last_IO_Errno", "Last_IO_Error").map(strip_attempt_count)),
         }))
     }

@@ -165,7 +165,13 @@ impl SourceMonitor<'_> {
         if !local.is_read_only && Instant::now() >= self.next_protection {
             self.restore_read_only().await;
         }
-        let lag = local.channel.as_ref().and_then(|it| it.lag_seconds);
+        let channel = local.channel.as_ref();
+        // The error suggests a difference, and a manual correction can add one. Replication resumes
+        // by itself, so an earlier result must not permit a promotion.
+        if channel.is_some_and(|it| it.has_applier_failed) {
+            comparison::void(self.running);
+        }
+        let lag = channel.and_then(|it| it.lag_seconds);
         let (assessment, lag, delay) = match self.compare(local).await {
             Ok(assessment) => (assessment, lag, SAMPLE_INTERVAL),
             Err(error) => (

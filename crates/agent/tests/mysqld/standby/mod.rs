@@ -1,5 +1,6 @@
 //! A standby and its external source.
 
+mod applier_error;
 mod compare;
 mod copy;
 mod managed;
