@@ -1,5 +1,7 @@
 //! The plugin's error type.
 
+use axum::http::StatusCode;
+
 use crate::exit::ExitStatus;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -7,6 +9,8 @@ use crate::exit::ExitStatus;
 pub struct PluginError {
     exit: ExitStatus,
     message: String,
+    /// The status with which a Pod rejected an HTTP request. Errors of the API server have none.
+    pub(crate) http_status: Option<StatusCode>,
 }
 
 impl PluginError {
@@ -27,6 +31,7 @@ impl PluginError {
         Self {
             exit,
             message: message.into(),
+            http_status: None,
         }
     }
 

@@ -36,11 +36,19 @@ pub(super) async fn get(
         let response = http1::get(stream, pod.name, path).await;
         response
             .and_then(http1::text)
-            .map_err(|error| failed(&describe(&error)))
+            .map_err(|error| convert(&error, failed))
     };
     timeout(REQUEST_TIMEOUT, request)
         .await
         .map_err(|_| failed(&format!("timed out after {} s", REQUEST_TIMEOUT.as_secs())))?
+}
+
+fn convert(error: &RequestError, failed: impl Fn(&str) -> PluginError) -> PluginError {
+    let mut converted = failed(&describe(error));
+    if let RequestError::Status { status, .. } = error {
+        converted.http_status = Some(*status);
+    }
+    converted
 }
 
 fn describe(error: &RequestError) -> String {
@@ -60,6 +68,7 @@ fn describe(error: &RequestError) -> String {
 
 #[cfg(test)]
 mod tests {
+    use axum::http::StatusCode;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
@@ -74,6 +83,16 @@ mod tests {
         result
             .and_then(http1::text)
             .map_err(|error| describe(&error))
+    }
+
+    #[test]
+    fn the_status_does_not_depend_on_the_text() {
+        for status in [StatusCode::NOT_FOUND, StatusCode::BAD_GATEWAY] {
+            let body = "failed: the response status is 404".to_owned();
+            let error = RequestError::Status { status, body };
+            let error = convert(&error, |it| PluginError::failed(format!("GET: {it}")));
+            assert_eq!(error.http_status, Some(status));
+        }
     }
 
     #[tokio::test]

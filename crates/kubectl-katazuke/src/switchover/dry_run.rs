@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 
 use api::MySQLCluster;
+use axum::http::StatusCode;
 use futures::future::{OptionFuture, join_all};
 use serde::Serialize;
 use tokio::io::AsyncWrite;
@@ -121,11 +122,7 @@ async fn ask_proxy(
         Ok(body) => serde_json::from_str(&body).map_err(|error| {
             PluginError::failed(format!("failed to parse the response of {name}: {error}"))
         }),
-        Err(error)
-            if error
-                .to_string()
-                .contains("failed: the response status is 404") =>
-        {
+        Err(error) if error.http_status == Some(StatusCode::NOT_FOUND) => {
             Err(PluginError::failed(format!(
                 "{name} is too old for --dry-run; it is upgraded when the cluster restarts"
             )))
