@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use drills::bench::fleet::{FleetOptions, bench_fleet};
+use drills::bench::in_use::writers::{WritersOptions, bench_writers};
 use drills::bench::in_use::{InUseOptions, bench_in_use};
 use drills::bench::{BenchScenario, bench, table};
 use xtask::bench::{
@@ -38,6 +39,8 @@ enum Benchmark {
     },
     /// Compare switchover and failover on a database in use with those on an empty database.
     InUse(InUseOptions),
+    /// Compare MySQL settings by throughput and failover time under 64 writers.
+    Writers(WritersOptions),
     /// Measure the comparison of three instances against pt-table-checksum. Needs no Kubernetes.
     Compare {
         /// The size of the table.
@@ -83,6 +86,7 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
         Some(Benchmark::Fleet(ref options)) => bench_fleet(options)?,
         Some(Benchmark::Idle { ref binary }) => measure_idle(binary.as_deref())?,
         Some(Benchmark::InUse(ref options)) => bench_in_use(options)?,
+        Some(Benchmark::Writers(ref options)) => bench_writers(options)?,
         Some(Benchmark::Migrate { megabytes }) => measure_migration(megabytes)?,
         Some(Benchmark::Proxy(ref options)) => measure_proxy(options)?,
         Some(Benchmark::Rejoin { megabytes }) => measure_rejoin(megabytes)?,

@@ -35,8 +35,14 @@ pub(super) fn command(
     Ok(command)
 }
 
-/// Keeps sysbench running until it is stopped or dropped. sysbench exits when a connection closes,
-/// and Debian's build crashes if it is told to reconnect, so it is restarted instead.
+/// sysbench exits when a connection closes, and Debian's build crashes if it is told to reconnect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum OnExit {
+    Restart,
+    End,
+}
+
+/// Runs sysbench until it is stopped or dropped.
 pub(super) struct SteadyLoad {
     pub(super) log: PathBuf,
     stop: Sender<()>,
@@ -44,7 +50,7 @@ pub(super) struct SteadyLoad {
 }
 
 impl SteadyLoad {
-    pub(super) fn start(mut command: Command) -> Result<Self, HostError> {
+    pub(super) fn start(mut command: Command, on_exit: OnExit) -> Result<Self, HostError> {
         let log = project_root().join("target/demo/sysbench.log");
         let failed = |source| HostError::File {
             operation: "create",
@@ -58,7 +64,7 @@ impl SteadyLoad {
             .stderr(output.try_clone().map_err(failed)?)
             .stdout(output);
         let (stop, stopped) = mpsc::channel();
-        let thread = std::thread::spawn(move || keep_running(&mut command, &stopped));
+        let thread = std::thread::spawn(move || keep_running(&mut command, on_exit, &stopped));
         Ok(Self { log, stop, thread })
     }
 
@@ -75,10 +81,10 @@ impl SteadyLoad {
     }
 }
 
-fn keep_running(command: &mut Command, stopped: &Receiver<()>) -> Result<(), HostError> {
+fn keep_running(command: &mut Command, on_exit: OnExit, stopped: &Receiver<()>) -> Result<(), HostError> {
     let mut child = start(command)?;
     while stopped.recv_timeout(RESTART_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-        if matches!(child.try_wait(), Ok(Some(_))) {
+        if on_exit == OnExit::Restart && matches!(child.try_wait(), Ok(Some(_))) {
             child = start(command)?;
         }
     }

@@ -125,7 +125,7 @@ impl<'a> DemoRun<'a> {
         Ok(history)
     }
 
-    pub(super) fn report_mut(&mut self) -> &mut DemoReport {
+    pub(crate) fn report_mut(&mut self) -> &mut DemoReport {
         &mut self.steps.report
     }
 

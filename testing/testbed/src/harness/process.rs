@@ -61,6 +61,10 @@ impl PodProcesses {
         self.agent
     }
 
+    pub fn mysqld_pid(&self) -> Option<i32> {
+        self.mysqld
+    }
+
     /// Sends a signal to mysqld.
     pub fn signal_mysqld(&self, signal: Signal) -> Result<(), HarnessError> {
         let lacking = || HarnessError::NoProcess {

@@ -8,7 +8,7 @@ mod phases;
 mod probe;
 mod report;
 mod setup;
-mod usage;
+pub(super) mod usage;
 mod watch;
 
 use std::path::{Path, PathBuf};

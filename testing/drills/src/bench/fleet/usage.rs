@@ -92,7 +92,7 @@ pub(super) fn leader_pid(harness: &TestHarness) -> Result<i32, FleetError> {
 }
 
 /// Formats the current and peak RSS.
-pub(super) fn memory(pid: i32) -> String {
+pub(in crate::bench) fn memory(pid: i32) -> String {
     let status = read(pid, "status");
     let mebibytes = |key| {
         let kibibytes = numbers_after(&status, key).next();

@@ -26,12 +26,13 @@ const WAIT_SECONDS_MAX: u64 = 300;
 pub(super) fn create_cluster(
     harness: &TestHarness,
     name: &MysqlClusterName,
+    manifest: &serde_json::Value,
     terminal: &mut Terminal,
 ) -> Result<f64, HarnessError> {
     terminal.log(&format!("creating MySQLCluster {name}"));
     let started = terminal.seconds();
     harness.ensure_namespace(&name.namespace)?;
-    harness.apply_text(&manifest(name).to_string())?;
+    harness.apply_text(&manifest.to_string())?;
     let wait = WaitOptions {
         what: "the cluster to be Healthy",
         seconds_max: WAIT_SECONDS_MAX,
@@ -40,7 +41,7 @@ pub(super) fn create_cluster(
     Ok(terminal.seconds() - started)
 }
 
-fn manifest(name: &MysqlClusterName) -> serde_json::Value {
+pub(super) fn manifest(name: &MysqlClusterName) -> serde_json::Value {
     json!({
         "apiVersion": format!("{}/{}", api::GROUP, api::VERSION),
         "kind": api::KIND,
@@ -154,6 +155,31 @@ impl<'a> Database<'a> {
                  FROM performance_schema.log_status",
             )?;
             terminal.log(&format!("  current binary log file of {pod}: {size} MB"));
+        }
+        Ok(())
+    }
+
+    pub(super) fn variable(&mut self, name: &str) -> Result<String, HarnessError> {
+        self.primary.query_value(&format!("SELECT @@GLOBAL.{name}"))
+    }
+
+    /// Waits for the replicas, then makes assignments such as `a=1` on every instance.
+    pub(super) fn set_variables(
+        &mut self,
+        assignments: &[String],
+        terminal: &mut Terminal,
+    ) -> Result<(), HarnessError> {
+        self.write(&["DO 0".to_owned()], terminal)?;
+        let primary = primary_pod(self.harness, self.name)?;
+        for (pod, session) in &mut self.instances {
+            for assignment in assignments {
+                session.run(&format!("SET GLOBAL {assignment}"))?;
+            }
+            // The applier reads the number of workers when it starts.
+            if *pod != primary {
+                session.run("STOP REPLICA SQL_THREAD")?;
+                session.run("START REPLICA SQL_THREAD")?;
+            }
         }
         Ok(())
     }

@@ -3,6 +3,7 @@
 
 mod database;
 mod report;
+pub mod writers;
 
 use std::process::Command;
 
@@ -16,7 +17,7 @@ use testbed::tools;
 use testbed::workload::WriteHistory;
 
 use super::floor::FloorAccount;
-use super::sysbench::{self, SteadyLoad};
+use super::sysbench::{self, OnExit, SteadyLoad};
 use super::{format_gap, phases, print_breakdowns};
 use crate::demo::{
     DemoError, DemoRun, Fault, TABLE, demo_cluster_name, start_test_bed, start_writer,
@@ -95,7 +96,8 @@ pub fn bench_in_use(options: &InUseOptions) -> Result<(), DemoError> {
     let harness = start_test_bed(build, terminal)?;
     let name = demo_cluster_name();
     let passwords = AgentPasswordWatcher::start();
-    let ready_seconds = database::create_cluster(&harness, &name, terminal)?;
+    let manifest = database::manifest(&name);
+    let ready_seconds = database::create_cluster(&harness, &name, &manifest, terminal)?;
     let account = FloorAccount::create(&harness, &name, &passwords)?;
     drop(passwords);
     let writer = start_writer(&harness, &name, TABLE)?;
@@ -168,7 +170,7 @@ impl Benchmark<'_> {
     fn start_load(&self, usage: Usage, terminal: &mut Terminal) -> Result<SteadyLoad, DemoError> {
         let mut command = self.sysbench(usage)?;
         command.args(["--threads=4", &format!("--rate={}", self.options.rate)]);
-        let load = SteadyLoad::start(command)?;
+        let load = SteadyLoad::start(command, OnExit::Restart)?;
         let wait = WaitOptions {
             what: &format!("sysbench to report commits in {}", load.log.display()),
             seconds_max: LOAD_START_SECONDS_MAX,
