@@ -5,7 +5,7 @@
 # a safety mutant. Mutants of MySQL settings or agent behavior edit the model;
 # all others edit crates/core. Stories 100 and 101 select the runs that check the
 # availability invariants L2 and L3 (testing/sim/src/in_use), and story 102 those
-# with differing rows (testing/sim/src/rows).
+# with differing rows (testing/sim/src/rows). Story 103 adds a shortage of volumes.
 
 - name: cas-off
   rule: R1
@@ -831,6 +831,28 @@
     - file: crates/core/src/differences/repair.rs
       find: "if others.count() < required_acks(observed) as usize {"
       put: "if false {"
+
+- name: repaired-without-a-pvc
+  rule: section 10
+  what: a repair records the new generation before its PVC exists
+  story: 103
+  seeds: 100
+  breaks: [I20]
+  edits:
+    - file: crates/core/src/plan/volumes.rs
+      find: "if observed.server(ordinal).is_none() {"
+      put: "if true {"
+
+- name: repaired-onto-an-unbound-pvc
+  rule: section 10
+  what: a repair records the new generation before its PVC is bound
+  story: 103
+  seeds: 100
+  breaks: [I20]
+  edits:
+    - file: crates/core/src/plan/volumes.rs
+      find: "if pvc.state == PreparedState::Bound {"
+      put: "if pvc.state != PreparedState::Outdated {"
 
 - name: repair-repeats
   rule: df-4

@@ -46,6 +46,10 @@ pub enum Action {
         /// Reason, for the event.
         reason: String,
     },
+    /// Create the PVC of a generation that is not recorded yet.
+    PreparePvc { ordinal: Ordinal, generation: u32 },
+    /// Delete such a PVC, unless an instance has taken it.
+    DeletePreparedPvc { ordinal: Ordinal, generation: u32 },
     /// Annotate a PVC as retained, with its GTIDs, the time and the reason.
     RetainPvc {
         /// The instance that used the PVC.

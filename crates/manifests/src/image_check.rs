@@ -120,11 +120,19 @@ fn container(cluster: &ValidatedCluster) -> Container {
 /// An instance's amounts, capped at what the check needs. They fit most LimitRanges that admit the
 /// instances. Without amounts, the LimitRange's defaults apply as they do to the instances.
 fn resources(cluster: &ValidatedCluster) -> ResourceRequirements {
+    capped_resources(cluster, "500m", "512Mi")
+}
+
+pub(crate) fn capped_resources(
+    cluster: &ValidatedCluster,
+    cpu: &str,
+    memory: &str,
+) -> ResourceRequirements {
     let mut resources = pod::init_resources(&pod::resource_requirements(&cluster.resources));
     for amounts in resources.requests.iter_mut().chain(&mut resources.limits) {
         for (name, cap) in quantities([
-            ("cpu", "500m"),
-            ("memory", "512Mi"),
+            ("cpu", cpu),
+            ("memory", memory),
             ("ephemeral-storage", "1Gi"),
         ]) {
             if let Some(amount) = amounts.get_mut(&name)

@@ -28,6 +28,7 @@ mod service;
 mod tests;
 pub mod user;
 mod validate;
+pub mod volume_check;
 
 pub use config::{ResolvedConfig, resolve_config};
 pub use config_map::{config_map, my_cnf, parse_user_config};

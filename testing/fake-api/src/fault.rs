@@ -23,6 +23,8 @@ pub enum Fault {
     Reject(u16),
     /// The request is rejected because the namespace is terminating.
     NamespaceTerminating,
+    /// The ResourceQuota `team` rejects the request.
+    ExceedQuota,
     /// The connection fails before the request is delivered.
     Disconnect,
     /// The request takes effect, but the client gets a connection error.

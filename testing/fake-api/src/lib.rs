@@ -226,10 +226,17 @@ impl ApiConnection {
             Some(Fault::Disconnect) => return Err(std::io::Error::other("the connection was cut")),
             Some(Fault::Delay(time)) => tokio::time::sleep(time).await,
             Some(Fault::Hang) => std::future::pending().await,
-            Some(Fault::Reject(_) | Fault::NamespaceTerminating | Fault::LoseResponse) | None => {}
+            Some(
+                Fault::Reject(_)
+                | Fault::ExceedQuota
+                | Fault::NamespaceTerminating
+                | Fault::LoseResponse,
+            )
+            | None => {}
         }
         let response = match fault {
             Some(Fault::Reject(code)) => respond(&status(code, "Refused", "refused by the test")),
+            Some(Fault::ExceedQuota) => respond(&status(403, "Forbidden", "exceeded quota: team")),
             Some(Fault::NamespaceTerminating) => respond(&request::namespace_terminating_error()),
             _ if request.is_watch() => {
                 let body = watch::start(&self.api, self.server, &request);

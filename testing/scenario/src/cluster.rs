@@ -1,5 +1,5 @@
-//! Parses the cluster-level lines `spec:`, `request:`, `consent:`, `waits:`, `adoption:` and
-//! `left:`.
+//! Parses the cluster-level lines `spec:`, `request:`, `consent:`, `waits:`, `adoption:`,
+//! `prepared:` and `left:`.
 
 use crate::record::parse_generation;
 use crate::tokens::{Result, Tokens};
@@ -11,6 +11,7 @@ use katazuke_core::observed::{
 };
 use katazuke_core::record::{DurabilityLevel, PendingPvcDeletion, VolumeGeneration};
 use katazuke_core::requests::approval::{Approval, ApprovalKind, parse};
+use katazuke_core::storage::preparation::{PreparedPvc, PreparedState};
 
 pub(crate) fn parse_spec(tokens: &Tokens) -> Result<Spec> {
     let mode = match tokens.get("mode") {
@@ -111,6 +112,20 @@ pub(crate) fn parse_unused_pvc(unused: &mut Seen<Vec<UnusedPvc>>, tokens: &Token
     });
     *unused = Seen::Present(volumes);
     Ok(())
+}
+
+pub(crate) fn parse_prepared_pvc(tokens: &Tokens) -> Result<PreparedPvc> {
+    let volume = tokens.get("volume");
+    Ok(PreparedPvc {
+        ordinal: parse_ordinal(volume.ok_or("missing volume= in `prepared:` line")?)?,
+        generation: tokens.number("generation", 1)?,
+        state: match tokens.get("state") {
+            None | Some("pending") => PreparedState::Pending,
+            Some("bound") => PreparedState::Bound,
+            Some("outdated") => PreparedState::Outdated,
+            Some(other) => return Err(format!("unknown state `{other}`")),
+        },
+    })
 }
 
 /// Parses each `given-up=ordinal/generation`.

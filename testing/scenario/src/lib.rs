@@ -52,6 +52,7 @@ pub fn parse_snapshot(text: &str) -> std::result::Result<Observed, ParseError> {
         record: Record::default(),
         instances: BTreeMap::new(),
         unused_pvcs: Seen::Present(Vec::new()),
+        prepared_pvcs: Vec::new(),
         request: None,
         invalid_request: None,
         is_rolling_out: false,
@@ -152,6 +153,9 @@ fn parse_line(observed: &mut Observed, line: &str) -> Result<()> {
         "mark" | "difference" | "equal" | "mismatch" => {
             differences::parse(observed, head, &tokens)?;
         }
+        "prepared" => observed
+            .prepared_pvcs
+            .push(cluster::parse_prepared_pvc(&tokens)?),
         "left" => parse_unused_pvc(&mut observed.unused_pvcs, &tokens)?,
         name => {
             let ordinal = name

@@ -27,6 +27,7 @@ impl Simulation {
 
     fn generate_faults(&mut self, length: u64, case: &RunConfig) -> Vec<(u64, Fault)> {
         if crate::rows::has_row_faults(case) {
+            self.api.provisioning.shortage = crate::provisioning::Shortage::of(case);
             return self.row_faults(length);
         }
         let profile = Profile::of(case);

@@ -8,6 +8,7 @@ use katazuke_core::requests::approval::Approval;
 
 use crate::event::Event;
 use crate::in_use::DisruptionBudget;
+use crate::provisioning::Provisioning;
 use crate::world::Simulation;
 
 /// A Pod object.
@@ -35,6 +36,7 @@ pub(crate) struct ApiServer {
     pub(crate) budget: DisruptionBudget,
     pub(crate) pods: BTreeMap<Ordinal, Pod>,
     pub(crate) claims: BTreeSet<(Ordinal, u32)>,
+    pub(crate) provisioning: Provisioning,
     pub(crate) request: Option<SwitchoverRequest>,
     /// The approval annotations.
     pub(crate) approvals: Vec<Approval>,
@@ -54,6 +56,7 @@ impl ApiServer {
             budget: DisruptionBudget::DEFAULT,
             pods: BTreeMap::new(),
             claims: BTreeSet::new(),
+            provisioning: Provisioning::default(),
             request: None,
             approvals: Vec::new(),
             manual_fences: ManualFences::default(),

@@ -12,7 +12,12 @@ impl Simulation {
         if self.api.pods.contains_key(&ordinal) {
             return;
         }
-        if self.api.claims.insert((ordinal, generation)) && generation > 0 {
+        let claim = (ordinal, generation);
+        if generation > 0 && !self.api.claims.contains(&claim) && self.volume_shortage().is_some() {
+            return;
+        }
+        self.api.provisioning.prepared.remove(&claim);
+        if self.api.claims.insert(claim) && generation > 0 {
             self.counters.increment("new volume generations");
         }
         let uid = format!("p{}", self.next_id());

@@ -66,6 +66,7 @@ impl Simulation {
             record,
             instances,
             unused_pvcs: Seen::Present(retained_pvcs),
+            prepared_pvcs: self.prepared_pvcs(),
             request: self.api.request.clone(),
             invalid_request: None,
             unknown_annotations: Vec::new(),

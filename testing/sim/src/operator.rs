@@ -237,12 +237,14 @@ impl Simulation {
         let judgement = judge(&observed);
         let first = plan(&observed, &judgement);
         let (observed, judgement, planned) = match first {
-            Plan::Do(_) => {
+            Plan::Do(_) => loop {
                 let observed = self.observe(operator, self.api.record.clone());
                 let judgement = judge(&observed);
                 let planned = plan(&observed, &judgement);
-                (observed, judgement, planned)
-            }
+                if !self.provision(&planned) {
+                    break (observed, judgement, planned);
+                }
+            },
             Plan::Settled | Plan::Wait(_) | Plan::NeedsHuman(_) => (observed, judgement, first),
         };
         self.count_state(&observed, &judgement);
@@ -275,6 +277,8 @@ impl Simulation {
                     | Action::SetFallbackEndpoint { .. }
                     | Action::CreateInstance { .. }
                     | Action::DeletePod { .. }
+                    | Action::PreparePvc { .. }
+                    | Action::DeletePreparedPvc { .. }
                     | Action::RetainPvc { .. }
                     | Action::ReusePvc { .. }
                     | Action::DeletePvc(_) => BTreeSet::new(),
@@ -488,8 +492,10 @@ impl Simulation {
                 }
             }
             Action::PinPrimaryService { to } => self.pin_primary_service(to),
-            // Simulated endpoints follow the selector at once.
+            // Simulated endpoints follow the selector at once, and `provision` handles prepared PVCs.
             Action::SetFallbackEndpoint { .. }
+            | Action::PreparePvc { .. }
+            | Action::DeletePreparedPvc { .. }
             | Action::RetainPvc { .. }
             | Action::ReusePvc { .. }
             | Action::DeletePvc(_) => {}

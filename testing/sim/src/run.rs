@@ -351,6 +351,33 @@ mod tests {
     use super::*;
     use crate::event::Event;
     use crate::faults::{Direction, Fault};
+    use crate::provisioning::Shortage;
+    use crate::rows::RowFault;
+
+    #[test]
+    fn repair_waits_for_a_volume_and_then_finishes() {
+        let config = || ClusterConfig {
+            replicas: 3,
+            acknowledge: DurabilityLevel::Received,
+            when_short: ReplicaShortagePolicy::Block,
+            reads: ReadPolicy::Available,
+        };
+        for (shortage, counter) in [
+            (Shortage::Refused, "new PVCs refused"),
+            (Shortage::Unbindable, "new PVCs left unbound"),
+        ] {
+            let mut world = Simulation::new(1, config(), false);
+            assert!(bootstrap(&mut world));
+            world.faults_until = world.now + 30_000;
+            world.api.provisioning.shortage = Some(shortage);
+            world.inject_row_fault(RowFault::Corrupt(Ordinal(2)));
+            world.compare_instances();
+            let outcome = run_faults_and_recovery(&mut world, 1, 30_000);
+            assert_eq!(outcome.end, RunVerdict::Healthy);
+            assert!(outcome.tally.get(counter) > 0, "{counter}");
+            assert_eq!(outcome.tally.get("automatic repairs"), 1);
+        }
+    }
 
     #[test]
     fn former_primary_is_rolled_back_after_scaling_down_and_up() {

@@ -51,6 +51,14 @@ fn action_line(cluster: &str, action: &Action) -> String {
         } => {
             format!("delete-pod {cluster}-{ordinal} \"{reason}\"")
         }
+        Action::PreparePvc {
+            ordinal,
+            generation,
+        } => format!("prepare-volume {cluster}-{ordinal} generation={generation}"),
+        Action::DeletePreparedPvc {
+            ordinal,
+            generation,
+        } => format!("delete-prepared-volume {cluster}-{ordinal} generation={generation}"),
         Action::RetainPvc {
             ordinal,
             generation,

@@ -14,6 +14,7 @@ use crate::observed::{
 };
 use crate::record::{DurabilityLevel, Ordinal};
 use crate::storage::disk_space::DiskSpace;
+use crate::storage::preparation::{PreparedPvc, PreparedState};
 use crate::storage::replacement::Replacement;
 use crate::storage::terminating_pvc::requested_spec;
 
@@ -67,6 +68,7 @@ pub fn format_snapshot(observed: &Observed) -> String {
         }
     }
     lines.extend(unused_pvc_lines(observed));
+    lines.extend(observed.prepared_pvcs.iter().map(prepared_pvc_line));
     lines.join("\n") + "\n"
 }
 
@@ -300,6 +302,18 @@ fn unused_pvc_lines(observed: &Observed) -> Vec<String> {
             })
             .collect(),
     }
+}
+
+fn prepared_pvc_line(pvc: &PreparedPvc) -> String {
+    let state = match pvc.state {
+        PreparedState::Pending => "pending",
+        PreparedState::Bound => "bound",
+        PreparedState::Outdated => "outdated",
+    };
+    format!(
+        "prepared: volume={} generation={} state={state}",
+        pvc.ordinal, pvc.generation
+    )
 }
 
 fn write_retention(line: &mut LineBuilder, kept: &RetentionMark) {

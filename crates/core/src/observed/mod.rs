@@ -26,6 +26,7 @@ use crate::replication::routing::PrimaryEndpoints;
 use crate::requests::approval::Approval;
 use crate::storage::disk_space::DiskSpace;
 use crate::storage::fsync_latency::FsyncLatency;
+use crate::storage::preparation::PreparedPvc;
 use crate::storage::replacement::Replacement;
 
 pub use adoption::{AdoptionFacts, IgnoredAdoption};
@@ -99,6 +100,8 @@ pub struct Observed {
     pub instances: BTreeMap<Ordinal, Instance>,
     /// Volumes that no instance uses.
     pub unused_pvcs: Seen<Vec<UnusedPvc>>,
+    /// Empty volumes to which replicas are about to move. They are not in `unused_pvcs`.
+    pub prepared_pvcs: Vec<PreparedPvc>,
     /// The switchover requested by annotation.
     pub request: Option<SwitchoverRequest>,
     /// The value of the switchover annotation, if it is invalid.

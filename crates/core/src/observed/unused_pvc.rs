@@ -68,10 +68,16 @@ impl Display for RetentionReason {
 }
 
 impl Observed {
-    /// The next record, with a new volume generation for the instance. It exceeds that of every
-    /// existing PVC, so no old data is reused even after a status restore. `None` if the PVCs are
-    /// not known yet.
+    /// The next record, with a new volume generation for the instance. `None` if the PVCs are not
+    /// known yet.
     pub fn record_with_new_volume(&self, ordinal: Ordinal) -> Option<Record> {
+        Some(self.record_with_volume(ordinal, self.free_generation(ordinal)?))
+    }
+
+    /// A generation above that of every existing PVC, so that no old data is reused even after a
+    /// status restore. A prepared PVC is skipped too, because it may be bound to a lost node.
+    pub(crate) fn free_generation(&self, ordinal: Ordinal) -> Option<u32> {
+        let prepared = self.prepared_pvcs.iter().filter(|it| it.ordinal == ordinal);
         let unused = self
             .unused_pvcs
             .present()?
@@ -82,14 +88,19 @@ impl Observed {
         let newest = unused
             .map(|volume| volume.generation)
             .chain(pvc.map(|pvc| pvc.generation))
+            .chain(prepared.map(|pvc| pvc.generation))
             .fold(self.record.generation(ordinal), u32::max);
+        Some(newest + 1)
+    }
+
+    pub(crate) fn record_with_volume(&self, ordinal: Ordinal, generation: u32) -> Record {
         let mut next = self.record.next();
         next.generations.retain(|entry| entry.ordinal != ordinal);
         next.generations.push(VolumeGeneration {
             ordinal,
-            generation: newest + 1,
+            generation,
         });
-        Some(next)
+        next
     }
 
     pub(crate) fn unused_pvc_name(&self, volume: &UnusedPvc) -> String {

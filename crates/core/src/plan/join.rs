@@ -330,7 +330,7 @@ fn delete_pod_on_old_volume(observed: &Observed, ordinal: Ordinal) -> Option<Act
     let instance = observed.instances.get(&ordinal)?;
     let pod = instance.pod.present().filter(|pod| !pod.deleting)?;
     let desired = observed.record.generation(ordinal);
-    // The new generation's PVC is created together with its Pod.
+    // The new generation's PVC may be created only together with its Pod.
     let old = match &instance.pvc {
         Seen::Present(pvc) => pvc.generation < desired,
         Seen::Absent => desired > 0 && pod.outdated,

@@ -30,7 +30,7 @@ use crate::replication::classified::Classified;
 use crate::replication::{roles, routing};
 use crate::requests::{adoption, approval};
 use crate::situation::{Judgement, Situation};
-use crate::storage::terminating_pvc;
+use crate::storage::{replacement, terminating_pvc};
 
 /// What to do in this pass.
 #[derive(Debug, Clone, PartialEq)]
@@ -187,10 +187,12 @@ fn plan_running_primary(observed: &Classified<'_>) -> PlanBuilder {
             .or_else(|| volumes::prune_pending_deletions(observed))
             .or_else(|| former_primaries::close_entries(observed))
             .or_else(|| join::record_approved_rebuild(observed))
-            .or_else(|| approval::record_completed_discard(observed))
-            .or_else(|| observed.record_with_new_volume(to_repair?))
-            .or_else(|| volumes::replace_next(observed)),
+            .or_else(|| approval::record_completed_discard(observed)),
     );
+    if steps.record.is_none() {
+        let due = to_repair.or_else(|| replacement::next_replica(observed));
+        steps.extend(volumes::move_replica(observed, due));
+    }
     steps.extend(scale_down::plan(observed));
     steps.extend(scale_down::stop_fenced_instances(observed));
     steps.extend(volumes::plan(observed));

@@ -1,5 +1,5 @@
-//! Retains, reuses and deletes PVCs. A PVC is deleted only after the HA record lists it as pending
-//! deletion.
+//! Prepares, retains, reuses and deletes PVCs. A PVC that an instance has used is deleted only after
+//! the HA record lists it as pending deletion.
 
 use super::{PlanBuilder, scale_down};
 use crate::action::Action;
@@ -7,8 +7,7 @@ use crate::message::Render;
 use crate::observed::{Mysqld, Observed, Pvc, RetentionReason, Seen, UnusedPvc};
 use crate::reason::PvcRetentionCause;
 use crate::record::{Ordinal, PendingPvcDeletion, Record};
-use crate::replication::classified::Classified;
-use crate::storage::replacement;
+use crate::storage::preparation::{self, PreparedState};
 use crate::storage::retention::{
     Deletable, RetentionDecision, retention_decision, retention_seconds,
 };
@@ -45,9 +44,35 @@ pub(super) fn schedule_expired_deletion(observed: &Observed) -> Option<Record> {
     Some(next)
 }
 
-/// Records a new volume generation for the next replica whose PVC does not match `spec.storage`.
-pub(super) fn replace_next(observed: &Classified<'_>) -> Option<Record> {
-    observed.record_with_new_volume(replacement::next_replica(observed)?)
+/// Prepares a new volume for the replica that is `due`, and records its generation once it is bound.
+/// Also deletes the prepared PVCs that are no longer wanted.
+pub(super) fn move_replica(observed: &Observed, due: Option<Ordinal>) -> PlanBuilder {
+    let mut steps = PlanBuilder::default();
+    for pvc in &observed.prepared_pvcs {
+        if !preparation::is_wanted(observed, pvc, due) {
+            steps.push(Action::DeletePreparedPvc {
+                ordinal: pvc.ordinal,
+                generation: pvc.generation,
+            });
+        }
+    }
+    let Some(ordinal) = due else {
+        return steps;
+    };
+    if observed.server(ordinal).is_none() {
+        // An instance that does not run has no service to lose.
+        steps.set_record(observed.record_with_new_volume(ordinal));
+    } else if let Some(pvc) = preparation::next_pvc(observed, ordinal) {
+        if pvc.state == PreparedState::Bound {
+            steps.set_record(Some(observed.record_with_volume(ordinal, pvc.generation)));
+        }
+    } else if let Some(generation) = observed.free_generation(ordinal) {
+        steps.push(Action::PreparePvc {
+            ordinal,
+            generation,
+        });
+    }
+    steps
 }
 
 /// Drops pending deletions whose PVC is gone, terminating or now retained by a user.

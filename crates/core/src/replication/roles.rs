@@ -61,6 +61,8 @@ pub(crate) fn first_mislabeled(observed: &Observed) -> Option<Ordinal> {
             | Action::SetFallbackEndpoint { .. }
             | Action::CreateInstance { .. }
             | Action::DeletePod { .. }
+            | Action::PreparePvc { .. }
+            | Action::DeletePreparedPvc { .. }
             | Action::RetainPvc { .. }
             | Action::ReusePvc { .. }
             | Action::DeletePvc(_) => None,

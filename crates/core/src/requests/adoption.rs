@@ -138,7 +138,7 @@ pub(crate) fn newest_volume_generation(observed: &Observed, ordinal: Ordinal) ->
 }
 
 /// A PVC with a later generation than recorded. It shows that the record is stale, because
-/// generations are recorded before their PVCs are created (R1). PVCs that are retained or pending
+/// generations are recorded before their PVCs are used (R1). PVCs that are retained or pending
 /// deletion are ignored.
 pub(crate) fn pvc_newer_than_record(observed: &Observed) -> Option<&UnusedPvc> {
     let unused = observed.unused_pvcs.present()?;

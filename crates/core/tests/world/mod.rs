@@ -341,6 +341,9 @@ impl ClusterModel {
             }
             Action::RetainPvc { ordinal, .. } => self.set_pvc_retained(ordinal, true),
             Action::ReusePvc { ordinal, .. } => self.set_pvc_retained(ordinal, false),
+            Action::PreparePvc { ordinal, .. } | Action::DeletePreparedPvc { ordinal, .. } => {
+                panic!("unexpected new PVC for instance {ordinal}")
+            }
             Action::DeletePvc(volume) => {
                 panic!("unexpected PVC deletion: {volume:?}")
             }

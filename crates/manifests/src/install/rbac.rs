@@ -164,6 +164,8 @@ fn namespaced_rules() -> Vec<PolicyRule> {
         rule("events.k8s.io", &["events"], &["create", "patch"]),
         // Only Events explain why volume provisioning or container creation fails.
         rule("", &["events"], &["list"]),
+        // To calculate whether a new Pod fits once its predecessor is deleted.
+        rule("", &["limitranges", "resourcequotas"], &["list"]),
     ]
 }
 

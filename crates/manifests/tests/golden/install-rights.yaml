@@ -163,6 +163,13 @@ rules:
 - apiGroups:
   - ''
   resources:
+  - limitranges
+  - resourcequotas
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resources:
   - nodes
   verbs:
   - get

@@ -4,6 +4,8 @@ pub(crate) mod endpoints;
 pub mod ha;
 pub(crate) mod inactive_shards;
 pub mod label_repair;
+mod pod_admission;
+mod prepared_pvcs;
 mod pvc_replacement;
 pub mod resources;
 pub(crate) mod role_labels;

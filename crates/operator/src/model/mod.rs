@@ -10,6 +10,7 @@ pub(crate) mod maintenance;
 mod mark;
 pub(crate) mod ordinal;
 pub(crate) mod pod_diagnosis;
+pub(crate) mod pod_history;
 pub(crate) mod pvc_size;
 pub(crate) mod pvc_usage;
 pub mod record;

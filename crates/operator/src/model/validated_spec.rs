@@ -10,6 +10,7 @@ use manifests::{InstanceGeneration, ValidatedCluster};
 
 use super::image_history::ImageHistory;
 use super::maintenance::StartedWork;
+use super::pod_history::PodHistory;
 use super::pvc_usage::mounts_pvc;
 use super::record::read_ha_record;
 
@@ -19,6 +20,7 @@ pub struct ValidatedSpec {
     pub(crate) cluster: ValidatedCluster,
     agent_image: String,
     pub(crate) images: ImageHistory,
+    pub(crate) pods: Box<PodHistory>,
     /// While the rolling restart is suspended, the only instances that may be restarted.
     pub(crate) restartable: Option<BTreeSet<Ordinal>>,
     /// `None` unless a maintenance window applies.
@@ -39,6 +41,7 @@ impl ValidatedSpec {
             cluster,
             agent_image,
             images: ImageHistory::default(),
+            pods: Box::default(),
             restartable: None,
             started: None,
             holds_volumes: false,

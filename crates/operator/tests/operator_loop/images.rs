@@ -29,7 +29,7 @@ pub(crate) fn instance_pods(env: &TestEnv) -> Vec<Value> {
 
 pub(crate) fn deleted_instances(env: &TestEnv) -> Vec<String> {
     let mut deleted = env.deleted();
-    deleted.retain(|name| name != "pods/shop-image-check");
+    deleted.retain(|name| name != "pods/shop-image-check" && !name.contains("-volume-check"));
     deleted
 }
 

@@ -38,6 +38,7 @@ mod progress;
 mod proxy;
 mod recreated_objects;
 mod refused_labels;
+mod refused_replacements;
 mod rollback_archives;
 mod secrets;
 mod settings;

@@ -45,6 +45,7 @@ impl ModelState {
             deferred: DeferredChanges::default(),
             instances: instances.collect(),
             unused_pvcs: Seen::Present(Vec::new()),
+            prepared_pvcs: Vec::new(),
             request: self.requested.then(|| SwitchoverRequest {
                 id: "r".to_owned(),
                 to: Some(ordinal(1)),

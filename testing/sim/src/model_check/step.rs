@@ -290,6 +290,8 @@ impl ModelState {
             | Action::SetFallbackEndpoint { .. }
             | Action::CreateInstance { .. }
             | Action::DeletePod { .. }
+            | Action::PreparePvc { .. }
+            | Action::DeletePreparedPvc { .. }
             | Action::RetainPvc { .. }
             | Action::ReusePvc { .. }
             | Action::DeletePvc(_) => Ok(()),

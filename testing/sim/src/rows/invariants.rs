@@ -4,6 +4,7 @@
 //!   primary's are wrong.
 //! - I18: The clone of a marked donor is marked. Without other faults, a repair copies correct rows.
 //! - I19: Automatic repairs run one at a time, leave k members, and are not repeated.
+//! - I20: No repair takes a working replica while no new volume can be bound.
 //! - L4: A Healthy cluster ends with equal rows. With evidence and no other fault, it needs no
 //!   administrator.
 
@@ -50,6 +51,11 @@ impl Simulation {
             .server()?
             .connection
             .as_ref()?;
+        if let Some(shortage) = self.volume_shortage() {
+            let why = format!("shop-{ordinal} is repaired although its new PVC is {shortage:?}");
+            self.report_violation("I20 ReplacementComesFirst", why);
+            return Some(());
+        }
         let others = record.ackers.iter().filter(|it| it.ordinal != ordinal);
         let was_repaired = |it: &Mark| it.ordinal == ordinal && it.state == MarkState::Repaired;
         let flaw = if self

@@ -62,7 +62,10 @@ pub(crate) struct RowModel {
 }
 
 pub(crate) fn has_row_faults(case: &RunConfig) -> bool {
-    matches!((case.story, case.seed % 32), (Some(102), _) | (None, 23))
+    matches!(
+        (case.story, case.seed % 32),
+        (Some(102 | 103), _) | (None, 23)
+    )
 }
 
 impl Simulation {

@@ -6,6 +6,7 @@ use api::MySQLCluster;
 use leader::NotLeader;
 
 use super::requeue::Requeue;
+use crate::cluster::pod_admission::AdmissionError;
 use crate::context::crd_check::MissingCrdFields;
 use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
 use crate::model::record::RecordParseError;
@@ -78,6 +79,8 @@ pub(super) enum ActionError {
     FallbackEndpoints(#[from] crate::cluster::endpoints::EndpointSliceError),
     #[error("failed to create {object}: {n}", n = api_error_message(source))]
     Create { object: String, source: kube::Error },
+    #[error("the Pod keeps running until Kubernetes would admit its replacement: {0}")]
+    ReplacementRefused(#[from] AdmissionError),
     #[error("the MySQLCluster has no valid spec")]
     NoValidSpec,
     #[error("API request for the Pod failed: {n}", n = api_error_message(.0))]
@@ -121,6 +124,9 @@ impl ActionError {
 
     /// Whether a quota, an admission policy or validation rejected a new object.
     pub(super) fn is_creation_rejected(&self) -> bool {
+        if matches!(self, Self::ReplacementRefused(_)) {
+            return true;
+        }
         matches!(self, Self::Create { source: kube::Error::Api(status), .. }
             if matches!(status.code, 400 | 403 | 422))
             && !self.is_namespace_terminating()
@@ -143,6 +149,7 @@ impl ActionError {
             | Self::PinRateLimited { .. }
             | Self::FallbackEndpoints(_)
             | Self::Create { .. }
+            | Self::ReplacementRefused(_)
             | Self::DeletePod(_)
             | Self::PvcRequest(_)
             | Self::PvcInUse
@@ -168,7 +175,7 @@ impl ActionError {
             Self::PinService(_) | Self::PinRateLimited { .. } | Self::FallbackEndpoints(_) => {
                 "LeadWriters"
             }
-            Self::Create { .. } => "Create",
+            Self::Create { .. } | Self::ReplacementRefused(_) => "Create",
             Self::NoValidSpec => "NoValidSpec",
             Self::DeletePod(_) => "Delete",
             Self::PodReplaced => "AnotherPod",

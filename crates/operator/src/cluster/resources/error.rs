@@ -41,6 +41,15 @@ pub(super) enum ReconcileError {
          PVC of that class or allow the operator to get storageclasses"
     )]
     StorageClassUnknown { class: String },
+    #[error(
+        "the new PVC {pvc} is not bound where {instance} can run, so the instance keeps running on \
+         its current PVC. Provide the volume, node or quota that is missing. Cause: {cause}"
+    )]
+    NewVolumePending {
+        pvc: String,
+        instance: String,
+        cause: String,
+    },
     /// The ConfigMap that mysqld reads does not match `spec.config` yet.
     #[error(
         "ConfigMap {config_map} does not contain the new spec.config or spec.image yet. The \
@@ -258,6 +267,7 @@ impl ReconcileError {
             Self::PvcExpansionRejected { .. }
             | Self::StorageClassMissing { .. }
             | Self::StorageClassUnknown { .. }
+            | Self::NewVolumePending { .. }
             | Self::SettingsWait { .. }
             | Self::Certificate { .. }
             | Self::InvalidServerCertificate { .. }
@@ -282,6 +292,7 @@ impl ReconcileError {
             Self::PvcExpansionRejected { .. } => VOLUME_CANNOT_GROW,
             Self::StorageClassMissing { .. } => "StorageClassMissing",
             Self::StorageClassUnknown { .. } => "StorageClassUnknown",
+            Self::NewVolumePending { .. } => "NewVolumePending",
             Self::SettingsWait { .. } => "SettingsWait",
             Self::Certificate { .. } | Self::CaNotYetValid { .. } => "CertificateFailed",
             Self::InvalidServerCertificate { .. } => "ServerCertificateInvalid",

@@ -59,6 +59,7 @@ use secrets::{Secrets, references};
 use services::reconcile_services;
 use spec_review::{SpecReview, SpecReviewer};
 use tls::expiry::read_expiries;
+use volumes::binding::VolumeBinding;
 pub(crate) use volumes::grow_pvc_to_match;
 use volumes::growth::VolumeGrowth;
 use volumes::reconcile_pvcs;
@@ -121,6 +122,7 @@ struct ResourceReconciler {
     expiries: CertificateExpiries,
     pending_reasons: PendingReasons,
     growth: VolumeGrowth,
+    binding: VolumeBinding,
     proxy: Proxy,
     terminating_namespace: TerminatingNamespace,
     reporter: Reporter,
@@ -247,6 +249,7 @@ impl ResourceReconciler {
             return errors;
         }
         errors.extend(self.secrets.reconcile(pass, applier, spec, objects).await);
+        let events = self.pending_reasons.messages();
         let results = [
             reconcile_config_map(pass, applier, spec, objects).await,
             reconcile_pdb(pass, applier, spec, objects).await,
@@ -254,6 +257,7 @@ impl ResourceReconciler {
             self.growth
                 .reconcile(pass, &spec.cluster.storage, objects, &shared.disk_usages)
                 .await,
+            Box::pin(self.binding.reconcile(pass, &spec.cluster, objects, events)).await,
             reconcile_pods(pass, spec, objects).await,
             reconcile_pvc_roles(pass, objects).await,
             reconcile_archiver(pass, applier, spec, objects).await,

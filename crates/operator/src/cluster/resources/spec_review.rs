@@ -23,6 +23,7 @@ use super::images::{ImageAliases, matches_spec};
 use super::maintenance::{self, SeriesChange};
 use super::pass::Pass;
 use super::pods::admission::PodAdmission;
+use super::pods::fallback::PodFallback;
 use super::pods::health::unstable_sidecar;
 use super::report::ReconciledState;
 use crate::context::{ResourceReport, SharedClusterState};
@@ -57,6 +58,7 @@ impl SpecReview {
 #[derive(Default)]
 pub(super) struct SpecReviewer {
     pod_admission: PodAdmission,
+    pod_fallback: PodFallback,
     image_aliases: ImageAliases,
 }
 
@@ -94,10 +96,13 @@ impl SpecReviewer {
             review.valid_spec = Some(Arc::new(spec.with_other_fields_of(&desired)));
             return Some(review);
         }
+        let reverted = self.pod_fallback.review(pass, &mut spec, &mut desired);
+        review.refusals.extend(reverted);
         let can_create_pods = self
             .pod_admission
             .review(pass, &spec, &mut desired, &mut review)
             .await;
+        let before = spec.cluster.clone();
         let instances =
             self.image_aliases
                 .observe_images(pass, &spec, &shared.mysqld_states, events);
@@ -151,6 +156,9 @@ impl SpecReviewer {
             spec.cluster.clone_from(&desired);
         }
         let mut spec = spec.with_other_fields_of(&desired);
+        if is_bootstrapped(pass.resource) {
+            spec.pods.record_change(before, &spec.cluster);
+        }
         let is_suspended = suspends_restarts(pass, &spec, &instances, &mut review);
         let blocked = instances
             .iter()

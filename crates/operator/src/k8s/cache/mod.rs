@@ -38,7 +38,11 @@ impl std::fmt::Display for ClusterKey {
 pub type ClusterKeyFn<K> = fn(&K) -> Option<ClusterKey>;
 
 pub fn key_by_label<K: ResourceExt>(object: &K) -> Option<ClusterKey> {
-    let keys = [manifests::labels::CLUSTER, manifests::image_check::LABEL];
+    let keys = [
+        manifests::labels::CLUSTER,
+        manifests::image_check::LABEL,
+        manifests::volume_check::LABEL,
+    ];
     let name = keys
         .iter()
         .find_map(|key| object.labels().get(*key))?

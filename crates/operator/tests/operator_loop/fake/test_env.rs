@@ -25,6 +25,8 @@ const SYNC_INTERVAL: Duration = Duration::from_millis(25);
 /// The namespace of all test clusters.
 pub(crate) const NAMESPACE: &str = "db";
 pub(crate) const GROUP: &str = "mysql.katazuke.dev/v1alpha1";
+/// An admission hook sets this `schedulerName` to make a Pod unschedulable.
+pub(crate) const NO_NODE: &str = "no-node";
 
 /// Identifies the Pod that has an IP address.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -379,7 +381,10 @@ fn sync_pods(api: &FakeApi, simulation: &Mutex<SimulationState>) -> bool {
     });
     let mut busy = false;
     for (key, pod) in pods {
-        if images::sync_pod(api, &key, &pod) || sync_unschedulable_pod(api, &key, &pod) {
+        if images::sync_pod(api, &key, &pod)
+            || sync_unschedulable_pod(api, &key, &pod)
+            || sync_volume_check(api, &key, &pod)
+        {
             continue;
         }
         let mut simulation = simulation.lock().unwrap();
@@ -398,18 +403,39 @@ fn sync_pods(api: &FakeApi, simulation: &Mutex<SimulationState>) -> bool {
     busy
 }
 
-/// Acts as the scheduler for a new Pod whose PVC is pending. Returns false for other Pods.
+/// Acts as the scheduler for a new Pod whose PVC is pending, or that has [`NO_NODE`] as its
+/// scheduler. Returns false for other Pods.
 fn sync_unschedulable_pod(api: &FakeApi, key: &ObjectKey, pod: &Value) -> bool {
     let is_pending = |name| {
         let pvc = api.get("persistentvolumeclaims", NAMESPACE, name);
         pvc.is_some_and(|pvc| pvc["status"]["phase"] == "Pending")
     };
-    if !pod["status"]["podIP"].is_null() || !mounted_pvcs(pod).any(is_pending) {
+    let has_no_node = pod["spec"]["schedulerName"] == NO_NODE || mounted_pvcs(pod).any(is_pending);
+    if !pod["status"]["podIP"].is_null() || !has_no_node {
         return false;
     }
     if pod["metadata"]["deletionTimestamp"].is_null() {
         api.change("pods", &key.name, |pod| {
             pod["status"]["conditions"] = json!([{"type": "PodScheduled", "status": "False"}]);
+        });
+    } else {
+        api.with_store(|store| store.remove(key));
+    }
+    true
+}
+
+/// Binds the PVC of a volume check Pod and gives the Pod a node. Returns false for other Pods.
+fn sync_volume_check(api: &FakeApi, key: &ObjectKey, pod: &Value) -> bool {
+    if pod["metadata"]["labels"][manifests::volume_check::LABEL].is_null() {
+        return false;
+    }
+    if pod["metadata"]["deletionTimestamp"].is_null() {
+        let name = mounted_pvcs(pod).next().unwrap();
+        api.change("persistentvolumeclaims", name, |pvc| {
+            pvc["status"]["phase"] = json!("Bound");
+        });
+        api.change("pods", &key.name, |pod| {
+            pod["spec"]["nodeName"] = json!("node");
         });
     } else {
         api.with_store(|store| store.remove(key));

@@ -24,6 +24,8 @@ const MAX_BACKOFF: Duration = Duration::from_secs(10);
 const MAX_CREATE_BACKOFF: Duration = Duration::from_mins(1);
 const MAX_UNBLOCK_BACKOFF: Duration = Duration::from_secs(2);
 const CREATE_INSTANCE: &str = "CreateInstance";
+const PREPARE_PVC: &str = "PreparePvc";
+const DELETE_POD: &str = "DeletePod";
 const FREEZE: &str = "Freeze";
 const UNBLOCK_APPLIER: &str = "UnblockApplier";
 
@@ -81,7 +83,9 @@ impl CommandBackoff {
         };
         self.failures.insert(key, failure);
         match (previous, key.1) {
-            (Some(_), FREEZE | UNBLOCK_APPLIER) => RejectionOccurrence::Repeated,
+            (Some(_), FREEZE | UNBLOCK_APPLIER | PREPARE_PVC | DELETE_POD) => {
+                RejectionOccurrence::Repeated
+            }
             _ => RejectionOccurrence::First,
         }
     }
@@ -119,7 +123,11 @@ impl CommandBackoff {
         ) && observed.record.transition.is_none();
         let delayed = |action: &Action| {
             let key = backoff_key(action).filter(|key| {
-                may_back_off || matches!(key.1, CREATE_INSTANCE | FREEZE | UNBLOCK_APPLIER)
+                may_back_off
+                    || matches!(
+                        key.1,
+                        CREATE_INSTANCE | PREPARE_PVC | FREEZE | UNBLOCK_APPLIER
+                    )
             })?;
             let failure = self.failures.get(&key)?;
             let delayed = failure.version == observed.record.version
@@ -147,11 +155,13 @@ fn backoff_key(action: &Action) -> Option<(Ordinal, &'static str)> {
             (!is_urgent).then(|| (*to, command.name()))
         }
         Action::CreateInstance { ordinal, .. } => Some((*ordinal, CREATE_INSTANCE)),
+        Action::PreparePvc { ordinal, .. } => Some((*ordinal, PREPARE_PVC)),
+        Action::DeletePod { ordinal, .. } => Some((*ordinal, DELETE_POD)),
         Action::SetRoleLabel { ordinal, .. } => Some((*ordinal, "SetRoleLabel")),
         Action::WriteRecord(_)
         | Action::PinPrimaryService { .. }
         | Action::SetFallbackEndpoint { .. }
-        | Action::DeletePod { .. }
+        | Action::DeletePreparedPvc { .. }
         | Action::RetainPvc { .. }
         | Action::ReusePvc { .. }
         | Action::DeletePvc(_) => None,

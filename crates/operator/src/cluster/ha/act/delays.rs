@@ -5,8 +5,8 @@ use std::time::Duration;
 use katazuke_core::{Action, Observed, Plan, Situation};
 use tokio::time::Instant;
 
-use super::ExecutedAction;
 use super::backoff::CommandBackoff;
+use super::{ExecutedAction, needs_successor};
 use crate::cluster::ha::error::ActionError;
 use crate::cluster::terminating_namespace::{RejectionOccurrence, TerminatingNamespace};
 use crate::context::ResourceReport;
@@ -40,7 +40,12 @@ impl ActionDelays {
             Plan::Do(actions) => actions.clone(),
             Plan::Settled | Plan::Wait(_) | Plan::NeedsHuman(_) => Vec::new(),
         };
-        let creates = |action: &Action| matches!(action, Action::CreateInstance { .. });
+        let creates = |action: &Action| {
+            matches!(
+                action,
+                Action::CreateInstance { .. } | Action::PreparePvc { .. }
+            ) || matches!(action, Action::DeletePod { ordinal, .. } if needs_successor(observed, *ordinal))
+        };
         let mut namespace_message = None;
         if resources.valid_spec.is_none() {
             // The resources task reports the invalid spec.

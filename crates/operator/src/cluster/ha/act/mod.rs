@@ -8,6 +8,7 @@ pub(super) mod delays;
 pub(super) mod executor;
 mod outcome;
 mod pin;
+mod preparation;
 pub(crate) mod pvcs;
 pub(crate) mod results;
 
@@ -16,7 +17,7 @@ use std::time::Duration;
 
 use api::MySQLCluster;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
-use katazuke_core::observed::Role;
+use katazuke_core::observed::{OperatingMode, Role};
 use katazuke_core::record::{Ordinal, Record};
 use katazuke_core::{Action, AgentCommand, Judgement, Observed, Situation};
 use kube::api::{Patch, PatchParams};
@@ -32,7 +33,7 @@ use super::observe::labels_for_role;
 use super::status::with_serving_conditions;
 use crate::agents::{AgentClient, AgentPool, AgentRequestError, AgentSnapshot};
 use crate::cluster::endpoints::FallbackEndpointSlice;
-use crate::cluster::{label_repair, role_labels};
+use crate::cluster::{label_repair, pod_admission, role_labels};
 use crate::context::Context;
 use crate::context::crd_check::MissingCrdFields;
 use crate::k8s::Namespaced;
@@ -93,6 +94,14 @@ async fn execute_action(
             uid,
             reason: _,
         } => delete_pod(ctx, *ordinal, uid).await,
+        Action::PreparePvc {
+            ordinal,
+            generation,
+        } => preparation::prepare_pvc(ctx, *ordinal, *generation).await,
+        Action::DeletePreparedPvc {
+            ordinal,
+            generation,
+        } => preparation::delete_prepared_pvc(ctx, *ordinal, *generation).await,
         Action::RetainPvc {
             ordinal,
             generation,
@@ -137,6 +146,7 @@ async fn write_record(
     ctx: &ActionContext<'_>,
     record: &Record,
 ) -> Result<ActionOutcome, ActionError> {
+    preparation::confirm_recorded_pvcs(ctx, record).await?;
     let api: Api<MySQLCluster> = namespaced_api(ctx);
     let name = ctx.cluster.name_any();
     let desired = record::to_status(record);
@@ -422,8 +432,7 @@ async fn ensure_first_pvcs(
     Ok(())
 }
 
-/// Creates the PVC with server-side apply, so that the same field manager can update it later. An
-/// existing PVC may hold data and is left unchanged.
+/// Creates the PVC if it is missing. An existing PVC may hold data, and keeps its spec.
 async fn ensure_pvc(
     ctx: &ActionContext<'_>,
     spec: &ValidatedSpec,
@@ -441,8 +450,24 @@ async fn ensure_pvc(
     };
     let api: Api<PersistentVolumeClaim> = namespaced_api(ctx);
     if let Some(present) = api.get_opt(&name).await.map_err(failed)? {
-        return check_pvc_usable(ctx, ordinal, &present);
+        check_pvc_usable(ctx, ordinal, &present)?;
+        return preparation::take_pvc(&api, &present, &pvc).await;
     }
+    create_pvc(ctx, spec, pvc).await
+}
+
+/// Uses server-side apply, so that the same field manager can update the PVC later.
+async fn create_pvc(
+    ctx: &ActionContext<'_>,
+    spec: &ValidatedSpec,
+    pvc: PersistentVolumeClaim,
+) -> Result<(), ActionError> {
+    let name = pvc.name_any();
+    let failed = |source| ActionError::Create {
+        object: format!("PVC {name}"),
+        source,
+    };
+    let api: Api<PersistentVolumeClaim> = namespaced_api(ctx);
     let params = PatchParams::apply(FieldManager::Volumes.name());
     let pvc = pvcs::size_new_pvc(ctx, &spec.cluster.storage, pvc)
         .await
@@ -477,7 +502,20 @@ fn check_pvc_usable(
     }
 }
 
-/// Deletes the Pod if it still has the observed UID.
+/// Whether deleting the Pod stops a running mysqld that is meant to return. Fences and kills are
+/// agent commands, so none of them depends on this.
+fn needs_successor(observed: &Observed, ordinal: Ordinal) -> bool {
+    let pod = observed
+        .instances
+        .get(&ordinal)
+        .and_then(|it| it.pod.present());
+    observed.spec.mode == OperatingMode::Run
+        && !observed.is_surplus(ordinal)
+        && observed.server(ordinal).is_some()
+        && pod.is_some_and(|pod| !pod.terminated)
+}
+
+/// Deletes the Pod if it still has the observed UID, and if a needed successor would be admitted.
 async fn delete_pod(
     ctx: &ActionContext<'_>,
     ordinal: Ordinal,
@@ -485,6 +523,12 @@ async fn delete_pod(
 ) -> Result<ActionOutcome, ActionError> {
     let api: Api<Pod> = namespaced_api(ctx);
     let name = ctx.observed.name(ordinal);
+    if needs_successor(ctx.observed, ordinal) {
+        let spec = ctx.valid_spec.ok_or(ActionError::NoValidSpec)?;
+        let successor = spec.pod(ordinal, ctx.observed.record.generation(ordinal));
+        let replaced = std::slice::from_ref(&name);
+        Box::pin(pod_admission::check(ctx.client, &successor, replaced)).await?;
+    }
     let Some(pod) = api.get_opt(&name).await.map_err(ActionError::DeletePod)? else {
         return Ok(ActionOutcome::Applied);
     };

@@ -15,7 +15,9 @@ pub(crate) fn action_event(observed: &Observed, executed: &ExecutedAction<'_>) -
     let (target, on_success) = match executed.action {
         Action::WriteRecord(_) => return record_write_failure_event(executed),
         Action::SendCommand { to, command, .. } => (*to, command_event(observed, *to, command)),
-        Action::SetRoleLabel { ordinal, .. } => (*ordinal, None),
+        Action::SetRoleLabel { ordinal, .. } | Action::PreparePvc { ordinal, .. } => {
+            (*ordinal, None)
+        }
         Action::PinPrimaryService { to } | Action::SetFallbackEndpoint { to } => {
             let target = to.or(observed.record.primary_ordinal());
             let message = routing_message(observed, executed.action);
@@ -32,7 +34,9 @@ pub(crate) fn action_event(observed: &Observed, executed: &ExecutedAction<'_>) -
             let message = format!("The Pod was deleted: {reason}.");
             (*ordinal, Some((EventReason::InstanceDeleted, message)))
         }
-        Action::RetainPvc { ordinal, .. } | Action::ReusePvc { ordinal, .. } => {
+        Action::RetainPvc { ordinal, .. }
+        | Action::ReusePvc { ordinal, .. }
+        | Action::DeletePreparedPvc { ordinal, .. } => {
             (*ordinal, pvc_action_event(observed, executed.action))
         }
         Action::DeletePvc(deletable) => (
@@ -93,7 +97,12 @@ fn describe_action(action: &Action, name: &str) -> String {
         Action::CreateInstance { .. } => format!("create instance {name}"),
         Action::DeletePod { .. } => format!("delete Pod {name}"),
         Action::RetainPvc { .. } | Action::ReusePvc { .. } => format!("annotate a PVC of {name}"),
-        Action::DeletePvc(_) => format!("delete a PVC of {name}"),
+        Action::PreparePvc { .. } => {
+            format!("prepare a new PVC for {name}, which keeps running until that succeeds")
+        }
+        Action::DeletePvc(_) | Action::DeletePreparedPvc { .. } => {
+            format!("delete a PVC of {name}")
+        }
     }
 }
 

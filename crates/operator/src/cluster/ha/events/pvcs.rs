@@ -48,7 +48,17 @@ pub(super) fn pvc_action_event(
             let message = format!("Unused PVC {name} was deleted.");
             Some((EventReason::VolumeDeleted, message))
         }
+        Action::DeletePreparedPvc {
+            ordinal,
+            generation,
+        } => {
+            let name = pvc_name(observed, *ordinal, *generation);
+            let message =
+                format!("The new, empty PVC {name} was no longer needed and was deleted.");
+            Some((EventReason::VolumeDeleted, message))
+        }
         Action::WriteRecord(_)
+        | Action::PreparePvc { .. }
         | Action::SendCommand { .. }
         | Action::SetRoleLabel { .. }
         | Action::PinPrimaryService { .. }

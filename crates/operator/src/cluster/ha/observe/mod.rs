@@ -110,6 +110,8 @@ pub(super) fn observe(inputs: &SnapshotInputs<'_>) -> Observed {
         spec: convert_spec(inputs.cluster, replicas),
         deferred: DeferredChanges::default(),
         unused_pvcs: unused_pvcs::find_unused_pvcs(inputs, replicas),
+        // The observer adds them once a valid spec tells which of them are wanted.
+        prepared_pvcs: Vec::new(),
         record: inputs.record.clone(),
         cluster: name,
         instances,

@@ -11,6 +11,7 @@ use katazuke_core::{Action, Observed};
 use tokio::time::Instant;
 
 use super::role_labels::RoleLabelCache;
+use super::unused_pvcs::find_prepared_pvcs;
 use super::{SnapshotInputs, observe};
 use crate::agents::{AgentPool, AgentSnapshot, saturating_millis};
 use crate::cluster::ha::act::{ActionOutcome, ExecutedAction};
@@ -50,7 +51,7 @@ impl Observer {
         let services = caches.services.for_cluster(&cluster.key);
         let primary_service = services.get(&manifests::names::primary_service(&cluster.key.name));
         let pinned = primary_service.and_then(|service| manifests::pinned_ordinal(service));
-        let mut observed = observe(&SnapshotInputs {
+        let inputs = SnapshotInputs {
             cluster: base,
             record: record.clone(),
             agent_snapshots,
@@ -75,7 +76,11 @@ impl Observer {
             waits: self.waits.elapsed(self.now_milliseconds()),
             refusals: &self.refusals,
             now_seconds: now_seconds(),
-        });
+        };
+        let mut observed = observe(&inputs);
+        if let Some(spec) = &resources.valid_spec {
+            observed.prepared_pvcs = find_prepared_pvcs(&inputs, &spec.cluster);
+        }
         if resources.valid_spec.iter().any(|spec| spec.holds_volumes) {
             hide_planned_replacements(&mut observed);
         }

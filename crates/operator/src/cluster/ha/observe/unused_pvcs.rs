@@ -1,15 +1,20 @@
-//! Finds the cluster's PVCs that are neither mounted nor needed by an instance.
+//! Finds the cluster's PVCs that are neither mounted nor needed by an instance, and the
+//! prepared ones.
 //!
 //! The result is unknown until the Pod and PVC caches are synced, as an unseen Pod may mount one.
+
+use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::jiff::Timestamp;
 use katazuke_core::observed::{RetentionMark, RetentionReason, Seen, UnusedPvc};
 use katazuke_core::record::Ordinal;
+use katazuke_core::storage::preparation::PreparedPvc;
 use kube::ResourceExt;
-use manifests::{labels, names};
+use manifests::{ValidatedCluster, labels, names};
 
 use super::{SnapshotInputs, cache_not_synced};
+use crate::cluster::prepared_pvcs::{is_prepared, prepared_state};
 use crate::model::pvc_usage::{is_cluster_pvc, mounts_pvc};
 
 pub(super) fn find_unused_pvcs(inputs: &SnapshotInputs<'_>, replicas: u32) -> Seen<Vec<UnusedPvc>> {
@@ -22,7 +27,10 @@ pub(super) fn find_unused_pvcs(inputs: &SnapshotInputs<'_>, replicas: u32) -> Se
             continue;
         };
         let mounted = pods.values().any(|pod| mounts_pvc(pod, name));
-        if mounted || is_needed_by_instance(inputs, replicas, ordinal, generation) {
+        if mounted
+            || is_prepared(pvc)
+            || is_needed_by_instance(inputs, replicas, ordinal, generation)
+        {
             continue;
         }
         unused.push(UnusedPvc {
@@ -34,6 +42,26 @@ pub(super) fn find_unused_pvcs(inputs: &SnapshotInputs<'_>, replicas: u32) -> Se
     }
     unused.sort_by_key(|unused| (unused.ordinal, unused.generation));
     Seen::Present(unused)
+}
+
+pub(super) fn find_prepared_pvcs(
+    inputs: &SnapshotInputs<'_>,
+    spec: &ValidatedCluster,
+) -> Vec<PreparedPvc> {
+    let (Some(pods), Some(pvcs)) = (&inputs.pods, &inputs.pvcs) else {
+        return Vec::new();
+    };
+    pvcs.values()
+        .filter(|pvc| is_prepared(pvc))
+        .filter_map(|pvc| {
+            let (ordinal, generation) = ordinal_and_generation(inputs, pvc)?;
+            Some(PreparedPvc {
+                ordinal,
+                generation,
+                state: prepared_state(spec, pvc, pods.values().map(Arc::as_ref)),
+            })
+        })
+        .collect()
 }
 
 /// Returns the ordinal and generation of a non-terminating PVC of this cluster. A user's copy has

@@ -26,6 +26,8 @@ use crate::model::validated_spec::ValidatedSpec;
 const ACCEPTED_IMAGE: &str = "mysql.katazuke.dev/accepted-image";
 /// ConfigMap annotation with the `ImageHistory` as JSON.
 const IMAGE_HISTORY: &str = "mysql.katazuke.dev/image-history";
+/// ConfigMap annotation with the `PodHistory` as JSON, unless that is empty.
+const POD_HISTORY: &str = "mysql.katazuke.dev/pod-history";
 /// Half of Kubernetes' limit for all annotations of an object.
 const STORED_TEMPLATE_BYTES_MAX: usize = 128 * 1024;
 
@@ -58,6 +60,12 @@ pub(super) async fn reconcile_config_map(
     if valid_spec.started.is_some() || state.len() <= STORED_TEMPLATE_BYTES_MAX {
         let annotations = desired.annotations_mut();
         annotations.insert(MAINTENANCE_STATE.to_owned(), state);
+    }
+    let pods = serde_json::to_string(&valid_spec.pods).unwrap_or_default();
+    if !valid_spec.pods.is_empty() && pods.len() <= STORED_TEMPLATE_BYTES_MAX / 2 {
+        desired
+            .annotations_mut()
+            .insert(POD_HISTORY.to_owned(), pods);
     }
     applier
         .reconcile_object(pass, FieldManager::Config, &desired, live)
@@ -100,10 +108,11 @@ pub(super) async fn spec_with_stored_config(
         None if all_pods_created_from(pass, &valid_spec) => None,
         None => actual,
     };
-    let Some(previous) = previous.filter(|previous| !is_desired(previous)) else {
+    let Some(mut previous) = previous.filter(|previous| !is_desired(previous)) else {
         return Some(valid_spec);
     };
     errors.push(ReconcileError::SettingsWait { config_map: name });
+    previous.pods.clone_from(&valid_spec.pods);
     Some(Arc::new(previous.with_other_fields_of(desired)))
 }
 
@@ -177,6 +186,8 @@ fn stored_spec(
     let annotation = |key| map?.annotations().get(key);
     let history = annotation(IMAGE_HISTORY).and_then(|text| serde_json::from_str(text).ok());
     spec.images = history.unwrap_or_default();
+    let pods = annotation(POD_HISTORY).and_then(|text| serde_json::from_str(text).ok());
+    spec.pods = pods.unwrap_or_default();
     if let Some(state) = map.and_then(stored_state) {
         spec.cluster.resources = state.resources;
         spec.cluster.pod_template = state.pod_template;

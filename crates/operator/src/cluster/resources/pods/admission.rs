@@ -1,17 +1,15 @@
 //! Has the API server check a changed Pod in a dry run, before any instance is restarted for it.
 
 use api::{ContainerResources, PodTemplate};
-use k8s_openapi::api::core::v1::Pod;
 use katazuke_core::record::Ordinal;
-use kube::api::PostParams;
-use kube::{Api, ResourceExt};
-use manifests::{FieldManager, ValidatedCluster};
+use kube::ResourceExt;
+use manifests::ValidatedCluster;
 
+use crate::cluster::pod_admission::{self, AdmissionError};
 use crate::cluster::resources::error::ReconcileError;
 use crate::cluster::resources::images::matches_spec;
 use crate::cluster::resources::pass::Pass;
 use crate::cluster::resources::spec_review::SpecReview;
-use crate::k8s::api_error::is_namespace_terminating;
 use crate::model::record::is_bootstrapped;
 use crate::model::validated_spec::ValidatedSpec;
 
@@ -59,12 +57,21 @@ impl PodAdmission {
                 .iter()
                 .any(|(ordinal, pod)| matches_spec(&spec, pass.resource, *ordinal, pod));
         let result = if is_known {
-            Ok(None)
+            Ok(())
         } else {
-            create_in_dry_run(pass, &pod).await
+            // The whole rollout must fit. Otherwise an instance that lost its Pod halfway through
+            // could not return. A full quota does not delay other changes, such as of settings.
+            let mut replaced = vec![pod.name_any()];
+            for (other, pod) in pods.iter().skip(1) {
+                replaced.extend((other.0 < desired.replicas).then(|| pod.name_any()));
+            }
+            if !is_changed || !is_bootstrapped(pass.resource) {
+                replaced.clear();
+            }
+            Box::pin(pod_admission::check(&pass.context.client, &pod, &replaced)).await
         };
         match result {
-            Ok(None) => {
+            Ok(()) => {
                 self.admitted = Some(AdmittedPod {
                     spec_hash,
                     template: desired.pod_template.clone(),
@@ -72,12 +79,21 @@ impl PodAdmission {
                 });
                 return true;
             }
-            Ok(Some(reason)) => review.refusals.push(format!(
+            Err(AdmissionError::Rejected(reason)) => review.refusals.push(format!(
                 "Kubernetes rejects the changed Pod: {}. No instance is restarted. Correct or \
                  revert the change.",
                 reason.trim_end_matches('.')
             )),
-            Err(error) => review.errors.push(error),
+            Err(AdmissionError::ExceedsQuota(reason)) => review.refusals.push(format!(
+                "The changed Pods do not fit: {reason}. No instance is restarted. Raise the quota, \
+                 or revert the change."
+            )),
+            Err(AdmissionError::Api(source)) => {
+                let verb = "validate the changed";
+                review
+                    .errors
+                    .push(ReconcileError::api(verb, "Pod", &pod.name_any(), source));
+            }
         }
         let Some(admitted) = &self.admitted else {
             // A maintenance window keeps the previous settings itself, and identifies the
@@ -94,28 +110,4 @@ impl PodAdmission {
         desired.resources.clone_from(&admitted.resources);
         true
     }
-}
-
-/// Returns the API server's reason for rejecting the Pod, if it does.
-async fn create_in_dry_run(pass: Pass<'_>, pod: &Pod) -> Result<Option<String>, ReconcileError> {
-    let api: Api<Pod> = pass.api();
-    let params = PostParams {
-        dry_run: true,
-        field_manager: Some(FieldManager::Pods.name().to_owned()),
-    };
-    let Err(error) = api.create(&params, pod).await else {
-        return Ok(None);
-    };
-    if let kube::Error::Api(status) = &error {
-        // The Pod to be replaced still holds its name and its share of the quota. Both are
-        // checked after validation and all other admission plugins.
-        if status.code == 409 || status.message.contains("exceeded quota") {
-            return Ok(None);
-        }
-        if matches!(status.code, 400 | 403 | 422) && !is_namespace_terminating(&error) {
-            return Ok(Some(status.message.clone()));
-        }
-    }
-    let verb = "validate the changed";
-    Err(ReconcileError::api(verb, "Pod", &pod.name_any(), error))
 }

@@ -3,6 +3,7 @@
 pub(super) mod admission;
 mod adoption;
 mod autoscalers;
+pub(super) mod fallback;
 pub(super) mod health;
 pub(super) mod pending_reasons;
 pub(super) mod placement;

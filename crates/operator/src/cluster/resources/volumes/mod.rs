@@ -2,6 +2,7 @@
 //! deletes them, except as in [`unbound`]. PVCs only grow, and only while an instance uses them. A
 //! rejected expansion does not delay a change of deletion policy.
 
+pub(super) mod binding;
 pub(super) mod growth;
 pub(super) mod roles;
 pub(super) mod status;
@@ -20,6 +21,7 @@ use super::apply::Applier;
 use super::error::ReconcileError;
 use super::owned_objects::OwnedObjects;
 use super::pass::Pass;
+use crate::cluster::prepared_pvcs::{PREPARED_FOR, is_prepared};
 use crate::cluster::pvc_replacement::{has_other_class, is_created_for, mark_created_for};
 use crate::model::first_volumes::{preserve_request, was_never_bound};
 use crate::model::pvc_size::{is_auto_expanded, mark_auto_expanded, requested_size};
@@ -40,8 +42,13 @@ pub(super) async fn reconcile_pvcs(
             outcome = deleted.await.and(outcome);
             continue;
         }
+        // Applying it would remove its annotation.
+        if is_prepared(live) {
+            continue;
+        }
         // It is about to disappear, and applying it could create it again.
-        if was_never_bound(live) && live.metadata.deletion_timestamp.is_some() {
+        let is_empty = was_never_bound(live) || live.annotations().contains_key(PREPARED_FOR);
+        if is_empty && live.metadata.deletion_timestamp.is_some() {
             continue;
         }
         let generation = numeric_label(live, labels::GENERATION);

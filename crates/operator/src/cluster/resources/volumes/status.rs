@@ -10,6 +10,7 @@ use kube::ResourceExt;
 use manifests::{ValidatedCluster, labels, quantity};
 
 use super::is_used;
+use crate::cluster::prepared_pvcs::is_prepared;
 use crate::cluster::pvc_replacement::has_other_class;
 use crate::cluster::resources::pass::Pass;
 use crate::cluster::resources::report::ReconciledState;
@@ -55,7 +56,7 @@ fn describe_data_retention(pvcs: &PvcsByName, cluster: &ValidatedCluster) -> Str
         let is_owned = is_owned_by(&**pvc, &cluster.uid);
         let in_cluster = is_owned || pvc.labels().get(labels::CLUSTER_UID) == Some(&cluster.uid);
         let group = match pvc.metadata.deletion_timestamp {
-            _ if !in_cluster => continue,
+            _ if !in_cluster || is_prepared(pvc) => continue,
             // A terminating PVC is removed with its last Pod regardless of the policy.
             Some(_) => &mut terminating,
             None if is_owned => &mut deleted,

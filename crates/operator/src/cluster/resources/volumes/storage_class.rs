@@ -1,5 +1,5 @@
-//! Postpones `replaceVolumes` until the StorageClass is known to exist, because the first replica
-//! would otherwise stay down.
+//! Postpones `replaceVolumes` until the StorageClass is known to exist, so that a misspelled
+//! name is reported at once.
 
 use std::sync::Arc;
 

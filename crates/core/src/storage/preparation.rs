@@ -1,0 +1,48 @@
+//! A running replica moves to a new volume only after that volume is bound (section 10). A recorded
+//! generation cannot be reverted, so a volume that never came would keep the replica down.
+
+use crate::observed::Observed;
+use crate::record::Ordinal;
+use crate::storage::replacement::Replacement;
+
+/// A PVC that was created before its generation was recorded. No instance has mounted it, so it is
+/// empty, and no evidence of a newer record (R4).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PreparedPvc {
+    pub ordinal: Ordinal,
+    pub generation: u32,
+    pub state: PreparedState,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PreparedState {
+    Pending,
+    /// The PVC is bound where the instance's Pod can run.
+    Bound,
+    /// The spec now asks for another volume or another placement.
+    Outdated,
+}
+
+/// The PVC that is meant to follow the instance's recorded generation.
+pub(crate) fn next_pvc(observed: &Observed, ordinal: Ordinal) -> Option<&PreparedPvc> {
+    let mut prepared = observed.prepared_pvcs.iter();
+    prepared.find(|it| it.ordinal == ordinal && it.generation > observed.record.generation(ordinal))
+}
+
+/// Whether a prepared PVC stays. It outlasts a delay of the move, such as replication lag, but
+/// yields its share of a quota if another replica is `due` to move.
+pub(crate) fn is_wanted(observed: &Observed, pvc: &PreparedPvc, due: Option<Ordinal>) -> bool {
+    let ordinal = pvc.ordinal;
+    let recorded = observed.record.generation(ordinal);
+    if pvc.generation <= recorded {
+        return pvc.generation == recorded && observed.is_desired_or_member(ordinal);
+    }
+    let instance = observed.instances.get(&ordinal);
+    let current = instance.and_then(|it| it.pvc.present());
+    let must_move = observed.record.mark(ordinal).is_some()
+        || current.is_some_and(|it| it.replacement == Replacement::Needed);
+    must_move
+        && pvc.state != PreparedState::Outdated
+        && !observed.is_surplus(ordinal)
+        && due.is_none_or(|it| it == ordinal)
+}
