@@ -283,7 +283,12 @@ fn full(tier: Tier) -> Vec<Step> {
             step("database in use", 60, e2e(&["in_use::"], 1)),
             step("comparison and repair", 30, e2e(&["consistency::"], 1)),
             step("restricted platforms and TLS", 30, e2e(&["platform::"], 1)),
-            step("guarded platform", 40, default_timers(&["guarded::"])),
+            step(
+                "guarded platform",
+                40,
+                default_timers(&["guarded::available_"]),
+            ),
+            step("full quota", 20, default_timers(&["guarded::full_quota::"])),
             step(
                 "container limits and kills",
                 20,
@@ -394,6 +399,27 @@ fn default_timers(filters: Filters) -> Action {
 mod tests {
     use super::*;
 
+    /// The source of each test in a module and its submodules, starting with its full name.
+    fn tests_of_module(path: &std::path::Path, prefix: &str) -> Vec<String> {
+        let source = std::fs::read_to_string(path.with_extension("rs"))
+            .or_else(|_| std::fs::read_to_string(path.join("mod.rs")))
+            .unwrap_or_default();
+        let own = source.split("test]\n").skip(1);
+        let mut tests: Vec<String> = own.map(|it| it.replacen("fn ", prefix, 1)).collect();
+        for line in source.lines() {
+            if let Some(child) = line
+                .strip_prefix("mod ")
+                .and_then(|it| it.strip_suffix(';'))
+            {
+                tests.extend(tests_of_module(
+                    &path.join(child),
+                    &format!("{prefix}{child}::"),
+                ));
+            }
+        }
+        tests
+    }
+
     fn titles(tiers: &[Tier], scope: Scope) -> Vec<&'static str> {
         let steps = with_build(plan(tiers, scope));
         steps.iter().map(|(_, step)| step.title).collect()
@@ -448,13 +474,10 @@ mod tests {
                     continue;
                 }
                 // Otherwise, each test of the module must be selected by its name.
-                let file = target.src_path.with_file_name(module.replace(';', ".rs"));
-                let source = std::fs::read_to_string(file).unwrap_or_default();
-                let tests: Vec<&str> = source.split("test]\n").skip(1).collect();
-                let is_selected =
-                    |test: &&str| is_run(&target.name, &test.replacen("fn ", &filter, 1));
+                let path = target.src_path.with_file_name(module.trim_end_matches(';'));
+                let tests = tests_of_module(path.as_std_path(), &filter);
                 assert!(
-                    !tests.is_empty() && tests.iter().all(is_selected),
+                    !tests.is_empty() && tests.iter().all(|test| is_run(&target.name, test)),
                     "no tier runs all of {filter}"
                 );
             }

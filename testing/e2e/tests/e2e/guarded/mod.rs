@@ -2,6 +2,7 @@
 //! LimitRange, and an admission webhook that is first slow, then down.
 
 mod availability;
+mod full_quota;
 mod webhook;
 
 use e2e::{ClusterFixture, Undo, test_bed};
@@ -23,7 +24,7 @@ const PLANNED_WORK_SECONDS_MAX: u64 = 600;
 #[test]
 fn available_follows_the_client_and_planned_work_finishes() {
     let _store = ObjectStore::start(&test_bed().cluster).unwrap();
-    let cluster = &guarded_cluster();
+    let cluster = &guarded_cluster("guarded");
     let normal_selector = selector(cluster);
     with_every_write_slow(cluster);
     with_pod_writes_slow(cluster);
@@ -95,8 +96,8 @@ fn with_pod_writes_refused(cluster: &ClusterFixture) {
     });
 }
 
-fn guarded_cluster() -> ClusterFixture {
-    let cluster = backup::restricted_namespace("guarded");
+fn guarded_cluster(test: &str) -> ClusterFixture {
+    let cluster = backup::restricted_namespace(test);
     apply_default_limits(&cluster, &json!({"cpu": "2", "memory": "1Gi"}));
     let mut quota = yaml_block(SECURITY, "ResourceQuota");
     quota["metadata"]["namespace"] = json!(cluster.name.namespace);
