@@ -346,7 +346,9 @@ impl Layout {
                 // Rows that are equal in all parts cannot be divided.
                 it.parts.len() == it.unique.len(),
                 it.index == "PRIMARY",
-                it.parts.first().is_some_and(|part| !part.column.is_nullable),
+                it.parts
+                    .first()
+                    .is_some_and(|part| !part.column.is_nullable),
             )
         });
         (!columns.is_empty()).then(|| Self {
@@ -429,7 +431,11 @@ impl Layout {
         // reads a covering index from its start. A column outside the index prevents that, and so
         // does the absence of ORDER BY, with which a forced index is not estimated.
         let is_outside = |column: &&Column| parts.iter().all(|it| it.column != **column);
-        let outside = self.columns.iter().filter(|it| !it.is_virtual).find(is_outside);
+        let outside = self
+            .columns
+            .iter()
+            .filter(|it| !it.is_virtual)
+            .find(is_outside);
         let outside = outside.filter(|_| self.key.lists_values());
         let order = if self.key.is_table_order {
             String::new()
@@ -538,7 +544,10 @@ mod tests {
     fn values_are_counted_whatever_their_text() {
         assert_eq!(count_values("enum('a'',''b',',','')"), Some(4));
         assert_eq!(count_values("set('a','b(','c')"), Some(8));
-        assert_eq!(count_values(&format!("set({})", ["'a'"; 64].join(","))), None);
+        assert_eq!(
+            count_values(&format!("set({})", ["'a'"; 64].join(","))),
+            None
+        );
         assert_eq!(count_values("decimal(4,2)"), None);
     }
 }

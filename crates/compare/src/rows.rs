@@ -129,7 +129,8 @@ impl Scan {
         // An outdated list of values would leave out the rows that have a new member.
         if self.layout.key.lists_values() {
             let batch = Batch::from(self.layout.name.clone());
-            if let Some((_, current)) = Layout::read(&mut servers.source, &batch).await?.pop_first() {
+            if let Some((_, current)) = Layout::read(&mut servers.source, &batch).await?.pop_first()
+            {
                 self.layout.key = current.key;
             }
         }

@@ -61,7 +61,9 @@ fn objects(cluster: &ValidatedCluster) -> [Value; 7] {
         json!(manifests::pod(cluster, instance, IMAGE)),
         json!(image_check::pod(cluster, IMAGE)),
         template(json!(archiver)),
-        template(json!(backup::backup_job(cluster, policy, &request, None, IMAGE))),
+        template(json!(backup::backup_job(
+            cluster, policy, &request, None, IMAGE
+        ))),
         template(json!(backup::restore_job(cluster, restore, 0, 1, IMAGE))),
         json!(manifests::persistent_volume_claim(cluster, instance)),
         json!(manifests::services(cluster).primary),

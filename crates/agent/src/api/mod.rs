@@ -299,7 +299,9 @@ async fn handle_peer_comparison(
     State(agent): State<Arc<Agent>>,
     Json(request): Json<peers::Request>,
 ) -> axum::response::Result<Json<peers::Response>> {
-    Ok(Json(peers::answer(&agent, request).await.map_err(conflict)?))
+    Ok(Json(
+        peers::answer(&agent, request).await.map_err(conflict)?,
+    ))
 }
 
 async fn handle_expedite(State(agent): State<Arc<Agent>>) -> Json<()> {

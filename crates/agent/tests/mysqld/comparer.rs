@@ -299,7 +299,9 @@ async fn enum_set_prefix_and_nullable_keys_are_read_in_bounded_ranges() {
     const KEY: &str = "PRIMARY KEY (k, n))";
     const PARTITIONS: &str = "v INT, PRIMARY KEY (k, n)) PARTITION BY HASH (n) PARTITIONS 3";
     let instances = Instances::start(&[Release::Mysql84, Release::Default]).await;
-    instances.write(&format!("{DIGITS}; ANALYZE TABLE digits")).await;
+    instances
+        .write(&format!("{DIGITS}; ANALYZE TABLE digits"))
+        .await;
     let mut first = everything(Checkpoint::default());
     instances.finish(&mut first, 0, &[0]).await;
     assert_eq!(first.report().estimated_rows, 1000);
@@ -322,7 +324,12 @@ async fn enum_set_prefix_and_nullable_keys_are_read_in_bounded_ranges() {
         ("descending", ENUM, "n % 5", "PRIMARY KEY (k DESC, n))"),
         ("partitioned", ENUM, "n % 5", PARTITIONS),
         ("flags", "SET('c', 'b', 'a')", "n % 8", KEY),
-        ("prefixes", "TEXT COLLATE utf8mb4_bin", TEXT, "PRIMARY KEY (k(5), n))"),
+        (
+            "prefixes",
+            "TEXT COLLATE utf8mb4_bin",
+            TEXT,
+            "PRIMARY KEY (k(5), n))",
+        ),
         ("nulls_first", "INT", "NULLIF(n % 5, 0)", "UNIQUE (k, n))"),
         ("nulls_last", "INT", "NULLIF(n % 2, 0)", "KEY (k DESC, n))"),
     ] {
@@ -352,7 +359,11 @@ async fn enum_set_prefix_and_nullable_keys_are_read_in_bounded_ranges() {
             );
         }
         servers.close().await;
-        assert_eq!((comparer.report().rows, comparer.equal().len()), (ROWS, 2), "{table}");
+        assert_eq!(
+            (comparer.report().rows, comparer.equal().len()),
+            (ROWS, 2),
+            "{table}"
+        );
         if matches!(table, "members" | "nulls_first") {
             let delete = format!("DELETE FROM {table} WHERE n = 5000");
             instances.corrupt(1, &delete).await;

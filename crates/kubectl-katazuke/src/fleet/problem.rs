@@ -229,9 +229,12 @@ fn condition_advice(condition: &Condition, situation: &str) -> Option<Advice> {
 fn warning_advice(warning: &ClusterWarning) -> Advice {
     let (level, runbook) = match warning.reason.as_str() {
         "PredecessorNotRestored" => (Level::Critical, Runbook::PredecessorNotRestored),
-        "BinlogPurgeBlocked" | "BinlogsPurgedEarly" | "RelayLogFull" | "VolumeFilling" => {
-            (Level::Warning, Runbook::DiskFilling)
-        }
+        "BinlogPurgeBlocked"
+        | "BinlogsFillingVolume"
+        | "BinlogsPurgedEarly"
+        | "RelayLogFilling"
+        | "RelayLogFull"
+        | "VolumeFilling" => (Level::Warning, Runbook::DiskFilling),
         "LoginsRefused" => (Level::Warning, Runbook::LoginsFailing),
         "ConnectionsExhausted" => (Level::Warning, Runbook::ConnectionsExhausted),
         "CaRotationInProgress" => (Level::Notice, Runbook::CertificateEnding),

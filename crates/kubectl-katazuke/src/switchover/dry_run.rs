@@ -122,11 +122,9 @@ async fn ask_proxy(
         Ok(body) => serde_json::from_str(&body).map_err(|error| {
             PluginError::failed(format!("failed to parse the response of {name}: {error}"))
         }),
-        Err(error) if error.http_status == Some(StatusCode::NOT_FOUND) => {
-            Err(PluginError::failed(format!(
-                "{name} is too old for --dry-run; it is upgraded when the cluster restarts"
-            )))
-        }
+        Err(error) if error.http_status == Some(StatusCode::NOT_FOUND) => Err(PluginError::failed(
+            format!("{name} is too old for --dry-run; it is upgraded when the cluster restarts"),
+        )),
         Err(error) => Err(error),
     }
 }

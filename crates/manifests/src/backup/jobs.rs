@@ -4,8 +4,7 @@
 use api::{ContainerResources, RestoreSpec};
 use k8s_openapi::api::batch::v1::{Job, JobSpec};
 use k8s_openapi::api::core::v1::{
-    PersistentVolumeClaimVolumeSource, PodAffinity, Volume,
-    WeightedPodAffinityTerm,
+    PersistentVolumeClaimVolumeSource, PodAffinity, Volume, WeightedPodAffinityTerm,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use wire::backup::{InstanceDifference, SCRATCH_DIR};

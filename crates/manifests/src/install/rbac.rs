@@ -111,7 +111,7 @@ fn cluster_scoped_rules() -> Vec<PolicyRule> {
     vec![
         // To detect Pods on out-of-service nodes.
         rule("", &["nodes"], &READ_VERBS),
-        // To check the class before PVCs are replaced.
+        // To check the class before PVCs are replaced, and that of a backup's scratch volume.
         rule("storage.k8s.io", &["storageclasses"], &["get"]),
         // To maintain the policy that protects the CRD, which is also its owner. Server-side apply
         // names the object, so the restriction also applies to create.

@@ -222,7 +222,9 @@ impl StepExecutor<'_> {
         }
         let cluster = self.with_actual_size(cluster);
         let pvcs = ScratchPvcs::read(self).await?;
-        let pvc = pvcs.provide(&cluster, &Scratch::new(&cluster, spec)).await?;
+        let pvc = pvcs
+            .provide(&cluster, &Scratch::new(&cluster, spec))
+            .await?;
         let image = &self.context.agent_image;
         let job = backup::backup_job(&cluster, spec, request, pvc.as_deref(), image);
         self.create_job(&job).await

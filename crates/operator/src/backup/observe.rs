@@ -14,7 +14,9 @@ use wire::backup::{ArchiverStatus, PATH_STATUS};
 
 use super::archiving::ArchiverObservation;
 use super::encryption::outdated_archiver;
-use super::job::{JobState, ObservedJob, container_state, data_pvc, job_state, lost_with_node, scheduler_message};
+use super::job::{
+    JobState, ObservedJob, container_state, data_pvc, job_state, lost_with_node, scheduler_message,
+};
 use super::report::{sentence, to_seconds};
 use super::start_problem::{self, StartProblem};
 use crate::context::Context;

@@ -101,17 +101,23 @@ impl<'a> ScratchPvcs<'a> {
     ) -> Result<Option<String>, StepError> {
         if let Some(pvc) = self.current() {
             if !has_class(pvc, wanted) {
-                self.delete(pvc, "backups now use another StorageClass").await?;
+                self.delete(pvc, "backups now use another StorageClass")
+                    .await?;
             } else if requested_size(pvc).and_then(to_nano_units) >= to_nano_units(&wanted.size) {
                 return Ok(Some(pvc.name_any()));
             } else if bound_volume(pvc).is_some() && self.read_class(pvc).await?.can_expand {
                 self.expand(pvc, wanted).await?;
                 return Ok(Some(pvc.name_any()));
             } else {
-                self.delete(pvc, "it is too small and cannot be expanded").await?;
+                self.delete(pvc, "it is too small and cannot be expanded")
+                    .await?;
             }
         }
-        let pvc = wanted.pvc(cluster, self.free_name(&cluster.name), self.archiver_uid.clone());
+        let pvc = wanted.pvc(
+            cluster,
+            self.free_name(&cluster.name),
+            self.archiver_uid.clone(),
+        );
         let to_error = || api_error(format!("create a scratch volume of {}", wanted.size.0));
         // A dry run fills in the default class. It also makes an ephemeral volume wait for its
         // quota here, because Kubernetes would retry that volume at ever longer intervals.
@@ -130,11 +136,14 @@ impl<'a> ScratchPvcs<'a> {
     pub(super) async fn unpin(&self, failure: &SchedulingFailure) -> Result<(), StepError> {
         let caches = &self.executor.context.caches;
         let is_gone = |node: &str| caches.nodes.is_synced() && caches.node(node).is_none();
-        let pinned = self.current().filter(|pvc| failure.needs_new_pvc(pvc, is_gone));
+        let pinned = self
+            .current()
+            .filter(|pvc| failure.needs_new_pvc(pvc, is_gone));
         let Some(pvc) = pinned else {
             return Ok(());
         };
-        self.delete(pvc, "the backup Job's Pod cannot be scheduled with it").await
+        self.delete(pvc, "the backup Job's Pod cannot be scheduled with it")
+            .await
     }
 
     fn current(&self) -> Option<&PersistentVolumeClaim> {
@@ -178,18 +187,23 @@ impl<'a> ScratchPvcs<'a> {
         let patch = json!({"spec": {"resources": {"requests": {"storage": size}}}});
         let params = patch_params(FieldManager::Backups);
         let result = self.api.patch(&name, &params, &Patch::Merge(patch)).await;
-        result.map(drop).map_err(api_error(format!("expand PVC {name} to {size}")))
+        result
+            .map(drop)
+            .map_err(api_error(format!("expand PVC {name} to {size}")))
     }
 
     async fn delete(&self, pvc: &PersistentVolumeClaim, cause: &str) -> Result<(), StepError> {
         let name = pvc.name_any();
         let result = self.api.delete(&name, &delete_if_same_uid(pvc)).await;
-        result.map(drop).map_err(api_error(format!("delete PVC {name}")))?;
+        result
+            .map(drop)
+            .map_err(api_error(format!("delete PVC {name}")))?;
         let action = bound_volume(pvc).map_or(String::new(), |volume| {
             format!(" If PersistentVolume {volume} is retained, delete it and its disk.")
         });
         let message = format!("Deleted the scratch PVC {name}, because {cause}.{action}");
-        self.executor.publish(ClusterEvent::new(EventReason::ObjectDeleted, message));
+        self.executor
+            .publish(ClusterEvent::new(EventReason::ObjectDeleted, message));
         Ok(())
     }
 }

@@ -81,7 +81,11 @@ impl SteadyLoad {
     }
 }
 
-fn keep_running(command: &mut Command, on_exit: OnExit, stopped: &Receiver<()>) -> Result<(), HostError> {
+fn keep_running(
+    command: &mut Command,
+    on_exit: OnExit,
+    stopped: &Receiver<()>,
+) -> Result<(), HostError> {
     let mut child = start(command)?;
     while stopped.recv_timeout(RESTART_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         if on_exit == OnExit::Restart && matches!(child.try_wait(), Ok(Some(_))) {

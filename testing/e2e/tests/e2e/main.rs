@@ -46,6 +46,7 @@ mod real_clients;
 mod real_game_days;
 mod rollout;
 mod rotation;
+mod scratch;
 mod standby;
 mod storage;
 mod top;

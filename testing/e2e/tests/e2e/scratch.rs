@@ -50,16 +50,29 @@ fn back_up(cluster: &ClusterFixture, number: u32, phase: &str) {
     let status = || cluster.field(&format!("mysqlbackup/{name}"), "/status");
     if phase == "Failed" {
         cluster.poll_until(&format!("{name} to copy the instance"), || {
-            status()["stage"].as_str().is_some_and(|stage| stage != "Starting")
+            status()["stage"]
+                .as_str()
+                .is_some_and(|stage| stage != "Starting")
         });
         let namespace = cluster.name.namespace.as_str();
-        let kill = ["-n", namespace, "exec", "job/shop-backup", "--", "sh", "-c", "kill 1"];
+        let kill = [
+            "-n",
+            namespace,
+            "exec",
+            "job/shop-backup",
+            "--",
+            "sh",
+            "-c",
+            "kill 1",
+        ];
         // The container may end before the shell does.
         if let Err(error) = test_bed().cluster.kubectl(kill) {
             println!("{error}");
         }
     }
-    cluster.poll_until(&format!("{name} to end"), || status()["finishedAt"].is_string());
+    cluster.poll_until(&format!("{name} to end"), || {
+        status()["finishedAt"].is_string()
+    });
     assert_eq!(status()["phase"], phase, "{}", status());
 }
 
@@ -86,7 +99,9 @@ fn backups_wait_for_the_quota_and_share_one_retained_volume() {
     wait_for_limit(&cluster, "pods=2");
     cluster.app_sql("CREATE TABLE orders (id INT PRIMARY KEY)");
     set_quota(&cluster, "20", "20");
-    cluster.wait_until("the first backup", |status| status.is_condition_true(BACKED_UP));
+    cluster.wait_until("the first backup", |status| {
+        status.is_condition_true(BACKED_UP)
+    });
 
     back_up(&cluster, 2, "Failed");
     let after_two = volumes(&cluster);

@@ -78,7 +78,9 @@ impl StatusSnapshot {
     /// Whether the instances are waiting for the comparison that follows a change of members.
     pub fn awaits_comparison(&self) -> bool {
         self.condition(api::INSTANCES_EQUAL)
-            .is_some_and(|condition| ["NotCompared", api::COMPARING].contains(&condition.reason.as_str()))
+            .is_some_and(|condition| {
+                ["NotCompared", api::COMPARING].contains(&condition.reason.as_str())
+            })
     }
 
     /// A hold on the PodDisruptionBudget outlasts the replicas' lag, also in a Healthy cluster.

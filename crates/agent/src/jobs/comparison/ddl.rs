@@ -191,9 +191,9 @@ fn risk(clause: &[&str], conversion: Option<Risk>) -> Option<Risk> {
         ["add", ..] => (is_stored || has_default || has("primary")).then_some(Risk::Computed),
         ["modify" | "change" | "convert", ..] => conversion,
         // These copy the table and compute its generated columns again.
-        ["engine" | "order", ..]
-        | ["drop", "primary", ..]
-        | ["algorithm", .., "copy"] => Some(Risk::Computed),
+        ["engine" | "order", ..] | ["drop", "primary", ..] | ["algorithm", .., "copy"] => {
+            Some(Risk::Computed)
+        }
         _ => (has_pair(["partition", "by"]) || has("partitioning")).then_some(Risk::Computed),
     }
 }

@@ -118,7 +118,12 @@ pub(super) async fn exclude_from_digests(
     connection_id: u32,
 ) {
     // An old agent rejects the request, and its instance is compared all the same.
-    let _ = send(options, replica, Action::ExcludeFromDigests { connection_id }).await;
+    let _ = send(
+        options,
+        replica,
+        Action::ExcludeFromDigests { connection_id },
+    )
+    .await;
 }
 
 pub(super) async fn newest_ledger(options: &Options, replicas: &[TopologyMember]) -> Ledger {

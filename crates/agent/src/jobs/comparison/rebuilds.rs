@@ -24,7 +24,10 @@ pub(super) async fn dismiss_untouched(
         let rows = session.query(&statistics_time_query(&table)).await?;
         let written = first_text(&rows, "written").and_then(|it| it.parse::<u64>().ok());
         if written.is_some_and(|it| it < since_seconds) {
-            tracing::info!(table = table.quoted(), "DDL changed no rows; not comparing the table");
+            tracing::info!(
+                table = table.quoted(),
+                "DDL changed no rows; not comparing the table"
+            );
             suspects.tables.retain(|it| it.table != table);
         }
     }

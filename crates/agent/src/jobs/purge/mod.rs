@@ -35,7 +35,9 @@ use crate::volume::disk_space::read_disk_space;
 use crate::volume::live_binlog::file_number;
 use crate::volume::on_disk::read_log_index;
 use file_sizes::FileSizes;
-use plan::{AppliedGtids, Hold, Pressure, emergency_files, excess_files, is_expiry_disabled, plan_purge};
+use plan::{
+    AppliedGtids, Hold, Pressure, emergency_files, excess_files, is_expiry_disabled, plan_purge,
+};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -147,7 +147,12 @@ fn commit_seconds(body: &[u8]) -> Option<u64> {
     (original > 0).then_some(original / 1_000_000)
 }
 
-fn parse_query<'a>(body: &'a [u8], gtid: &'a Gtid, started_at_seconds: u64, at_seconds: u64) -> Option<Statement<'a>> {
+fn parse_query<'a>(
+    body: &'a [u8],
+    gtid: &'a Gtid,
+    started_at_seconds: u64,
+    at_seconds: u64,
+) -> Option<Statement<'a>> {
     let text = query_text(body)?;
     let head = body.get(13..body.len() - text.len() - 1)?;
     let (status, database) = head.split_at(head.len().checked_sub(usize::from(*body.get(8)?))?);

@@ -245,7 +245,10 @@ async fn a_comparison_adds_no_statement_digests_for_its_tables() {
     compare(&cluster, 0, 0).await;
     for instance in &cluster.instances {
         let mut session = instance.admin_client().await.unwrap();
-        session.query_drop("SELECT n FROM shop.invoices").await.unwrap();
+        session
+            .query_drop("SELECT n FROM shop.invoices")
+            .await
+            .unwrap();
         let digests: Vec<String> = session.query(DIGESTS).await.unwrap();
         assert_eq!(digests, ["SELECT `n` FROM `shop` . `invoices`"]);
     }

@@ -172,7 +172,10 @@ fn follow_job(
         status.interrupted_jobs.push(job.uid.clone());
     }
     let unpin = scheduling_failure(snapshot, job).map(Step::UnpinScratchPvc);
-    unpin.into_iter().chain(Step::set_status(backup, status)).collect()
+    unpin
+        .into_iter()
+        .chain(Step::set_status(backup, status))
+        .collect()
 }
 
 /// The message of a Job that has failed without starting.

@@ -21,7 +21,9 @@ fn describe(steps: Vec<Step>) -> Vec<String> {
         Step::DeleteRecord { name, .. } => format!("delete {name}"),
         Step::StartBackupJob(request) => format!("start {} {:?}", request.name, request.donors),
         Step::DeleteJob { .. } => "delete Job".to_owned(),
-        Step::UnpinScratchPvc(_) | Step::CreateFirstPvc | Step::StartRestoreJob { .. } => panic!("{step:?}"),
+        Step::UnpinScratchPvc(_) | Step::CreateFirstPvc | Step::StartRestoreJob { .. } => {
+            panic!("{step:?}")
+        }
     };
     steps.into_iter().map(describe).collect()
 }

@@ -47,7 +47,9 @@ fn request_backup(env: &TestEnv) {
 /// Waits for the Job, binds its scratch PVC and returns the PVC's name.
 async fn bind(env: &TestEnv) -> String {
     let job = wait_for(env, "jobs", "shop-backup").await;
-    let name = mounted_pvcs(&job["spec"]["template"]).next().unwrap_or(EPHEMERAL);
+    let name = mounted_pvcs(&job["spec"]["template"])
+        .next()
+        .unwrap_or(EPHEMERAL);
     env.api.change(PVCS, name, |it| {
         it["metadata"]["annotations"]["volume.kubernetes.io/selected-node"] = json!("node-1");
         it["spec"]["volumeName"] = json!("pv-1");
@@ -89,8 +91,10 @@ async fn ten_backups_share_one_pvc_until_backups_are_disabled() {
     assert!(!env.status("shop").to_string().contains(FIRST));
 
     crate::settings::update_spec(&env, &json!({"backup": null}));
-    env.wait_until("only the data PVC", WAIT_TIMEOUT, |env| names(env, PVCS) == [DATA])
-        .await;
+    env.wait_until("only the data PVC", WAIT_TIMEOUT, |env| {
+        names(env, PVCS) == [DATA]
+    })
+    .await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -132,7 +136,8 @@ async fn pvc_on_a_lost_node_is_replaced_although_it_never_terminates() {
 
     expire_start(&env);
     let has_ended = |env: &TestEnv| get(env, "pods", "shop-backup-x").is_none();
-    env.wait_until("the Job is deleted", WAIT_TIMEOUT, has_ended).await;
+    env.wait_until("the Job is deleted", WAIT_TIMEOUT, has_ended)
+        .await;
     assert_eq!([back_up(&env).await, back_up(&env).await], [SECOND; 2]);
 }
 
@@ -140,9 +145,24 @@ async fn pvc_on_a_lost_node_is_replaced_although_it_never_terminates() {
 async fn refused_volume_is_reported_and_the_backup_finishes_once_it_is_allowed() {
     let (env, _process) = start("deleting").await;
     for (class, wanted, problem, pvc) in [
-        ("deleting", "40Gi", "create a scratch volume of 40Gi", EPHEMERAL),
-        ("retaining", "50Gi", "create a scratch volume of 50Gi", FIRST),
-        ("retaining", "60Gi", "expand PVC shop-scratch-0 to 60Gi", FIRST),
+        (
+            "deleting",
+            "40Gi",
+            "create a scratch volume of 40Gi",
+            EPHEMERAL,
+        ),
+        (
+            "retaining",
+            "50Gi",
+            "create a scratch volume of 50Gi",
+            FIRST,
+        ),
+        (
+            "retaining",
+            "60Gi",
+            "expand PVC shop-scratch-0 to 60Gi",
+            FIRST,
+        ),
     ] {
         set_scratch(&env, class, wanted).await;
         env.api.set_faults(Some(Box::new(|call| {
@@ -173,6 +193,8 @@ async fn unreadable_class_gets_a_pvc_that_is_deleted_with_the_cluster() {
     assert_eq!(bind(&env).await, FIRST);
 
     env.api.delete("mysqlclusters", "shop");
-    env.wait_until("no scratch PVC", WAIT_TIMEOUT, |env| get(env, PVCS, FIRST).is_none())
-        .await;
+    env.wait_until("no scratch PVC", WAIT_TIMEOUT, |env| {
+        get(env, PVCS, FIRST).is_none()
+    })
+    .await;
 }

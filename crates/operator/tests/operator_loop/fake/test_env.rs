@@ -541,7 +541,9 @@ fn wipe_deleted_volumes(api: &FakeApi, simulation: &Mutex<SimulationState>) {
     let mut simulation = simulation.lock().unwrap();
     let deleted: Vec<String> = simulation.pvcs.difference(&current).cloned().collect();
     for pvc in deleted {
-        let name = pvc.strip_prefix("data-").unwrap();
+        let Some(name) = pvc.strip_prefix("data-") else {
+            continue;
+        };
         let (instance, generation) = name.rsplit_once('-').unwrap();
         let (cluster, _) = instance.rsplit_once('-').unwrap();
         if let Some(model) = simulation.models.get_mut(cluster) {

@@ -89,7 +89,8 @@ impl<'a> Worker<'a> {
         while !self.term.has_ended(self.agent) {
             self.observe();
             let login = &self.term.running.login;
-            if let Err(error) = rebuilds::dismiss_untouched(login, &mut self.ledger.suspects).await {
+            if let Err(error) = rebuilds::dismiss_untouched(login, &mut self.ledger.suspects).await
+            {
                 tracing::warn!(%error, "failed to check whether DDL rebuilt tables; comparing them");
             }
             let postponed = if self.has_work() {

@@ -76,8 +76,8 @@ impl Worker<'_> {
                 Box::pin(self.reconnect()).await?
             };
         pass.exclude_users(&connections.local_users);
-        let progress =
-            (pass.target == Target::Everything).then(|| message::progress(&self.ledger, pass.comparer.report()));
+        let progress = (pass.target == Target::Everything)
+            .then(|| message::progress(&self.ledger, pass.comparer.report()));
         tokio::select! {
             biased;
             () = self.supervise(progress) => return Err(Interruption::Cancelled),

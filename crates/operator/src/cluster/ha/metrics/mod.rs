@@ -129,7 +129,9 @@ impl ClusterMetrics {
         let is_comparing =
             conditions.any(|it| it.type_ == api::INSTANCES_EQUAL && it.reason == api::COMPARING);
         let in_progress = &self.metrics.proof_in_progress;
-        in_progress.get_or_create(&self.labels).set(is_comparing.into());
+        in_progress
+            .get_or_create(&self.labels)
+            .set(is_comparing.into());
         let family = &self.metrics.proven_equal_at;
         let schedule = spec.comparison.clone().unwrap_or_default();
         if spec.replicas > 1 && schedule.interval_seconds().is_some() {

@@ -41,7 +41,8 @@ impl PrimaryReport {
             return None;
         };
         let last = state.last.as_ref()?;
-        (last.skipped.is_empty() && covers_all_instances(observed, &last.equal)).then(|| started_at(last))
+        (last.skipped.is_empty() && covers_all_instances(observed, &last.equal))
+            .then(|| started_at(last))
     }
 }
 
@@ -152,7 +153,11 @@ fn judge(
     let lifetime = PROOF_SECONDS_MIN.max(interval.unwrap_or(0).saturating_mul(2));
     // A proof does not age while the next comparison advances, however long that takes.
     let next_start = state.running_since_seconds.filter(|_| advances);
-    if next_start.unwrap_or(now_seconds).saturating_sub(last.finished_at_seconds) > lifetime {
+    if next_start
+        .unwrap_or(now_seconds)
+        .saturating_sub(last.finished_at_seconds)
+        > lifetime
+    {
         return unproven(
             "Overdue",
             format!("The instances were last proven equal at {at}."),
@@ -167,7 +172,12 @@ fn judge(
 }
 
 /// Returns a sentence with a leading space.
-fn next_step(observed: &Observed, spec: &ComparisonSpec, state: &State, now_seconds: u64) -> String {
+fn next_step(
+    observed: &Observed,
+    spec: &ComparisonSpec,
+    state: &State,
+    now_seconds: u64,
+) -> String {
     let compare = command(observed, "compare");
     let progress = state.progress.as_ref();
     if let Some(cause) = &state.postponed {
