@@ -164,6 +164,13 @@ rules:
 - apiGroups:
   - ''
   resources:
+  - limitranges
+  - resourcequotas
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resources:
   - nodes
   verbs:
   - get

@@ -171,7 +171,7 @@ spec:
                         - message: must be a positive size, such as 20Gi; write Gi or Mi, not GB or gi
                           rule: isQuantity(string(self)) && quantity(string(self)).isGreaterThan(quantity('0'))
                       storageClassName:
-                        description: StorageClass. Defaults to storage.storageClassName. If its reclaim policy is Retain, every backup leaves a PersistentVolume behind.
+                        description: StorageClass. Defaults to storage.storageClassName. If its reclaim policy is Retain, all backups reuse one PVC.
                         maxLength: 253
                         type: string
                     type: object
@@ -273,7 +273,7 @@ spec:
                 properties:
                   every:
                     default: 7d
-                    description: Interval between full comparisons, such as 1d. 0 turns off all automatic comparisons, including those after DDL.
+                    description: Time from the end of a full comparison to the start of the next, such as 1d. 0 turns off all automatic comparisons, including those after DDL.
                     maxLength: 32
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:

@@ -166,6 +166,13 @@ rules:
 - apiGroups:
   - ''
   resources:
+  - limitranges
+  - resourcequotas
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resources:
   - nodes
   verbs:
   - get

@@ -158,6 +158,13 @@ rules:
 - apiGroups:
   - ''
   resources:
+  - limitranges
+  - resourcequotas
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resources:
   - namespaces
   verbs:
   - get

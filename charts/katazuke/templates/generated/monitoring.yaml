@@ -270,6 +270,7 @@ spec:
           last_over_time(katazuke_cluster_condition{condition="InstancesEqual",status="Unknown"}[90s])
         ) == 1
         and on (namespace, cluster) last_over_time(katazuke_cluster_proven_equal_timestamp_seconds[90s])
+        unless on (namespace, cluster) katazuke_cluster_proof_in_progress == 1
         unless on (namespace, cluster) katazuke:cluster_planned
       for: 24h
       labels:
