@@ -50,6 +50,8 @@ pub const START_MAINTENANCE: &str = "mysql.katazuke.dev/start-maintenance";
 /// ConfigMap annotation with the resources and Pod template in effect, and the work that has
 /// started if there is a maintenance window.
 pub const MAINTENANCE_STATE: &str = "mysql.katazuke.dev/maintenance-state";
+/// The well-known Node label with the CPU architecture.
+pub const ARCHITECTURE: &str = "kubernetes.io/arch";
 /// The well-known Node label with the zone.
 pub const ZONE: &str = "topology.kubernetes.io/zone";
 /// Pod template annotation whose change requests a rolling restart.

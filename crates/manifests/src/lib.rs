@@ -16,6 +16,7 @@ mod install;
 pub mod labels;
 pub mod names;
 mod owner;
+mod architecture;
 mod platform;
 mod pod;
 pub mod proxy;
@@ -45,6 +46,7 @@ pub use install::{
     monitoring, watch_namespace_rbac,
 };
 pub use owner::reference as owner_reference;
+pub use architecture::Architecture;
 pub use platform::Platform;
 pub use pod::{InstanceGeneration, MYSQLD_CONTAINER, pod};
 pub use pvc::persistent_volume_claim;

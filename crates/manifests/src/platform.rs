@@ -14,26 +14,24 @@ pub struct Platform {
     pub cluster_domain: Option<String>,
 }
 
-impl Platform {
-    /// Restricts a Pod to the image's architectures. Node selector terms are alternatives, so each
-    /// needs the requirement.
-    pub(crate) fn require_architecture(&self, affinity: &mut Affinity) {
-        if self.architectures.is_empty() {
-            return;
-        }
-        let node_affinity = affinity.node_affinity.get_or_insert_default();
-        let required = &mut node_affinity.required_during_scheduling_ignored_during_execution;
-        let terms = &mut required.get_or_insert_default().node_selector_terms;
-        if terms.is_empty() {
-            terms.push(NodeSelectorTerm::default());
-        }
-        for term in terms {
-            let expressions = term.match_expressions.get_or_insert_default();
-            expressions.push(NodeSelectorRequirement {
-                key: "kubernetes.io/arch".to_owned(),
-                operator: "In".to_owned(),
-                values: Some(self.architectures.clone()),
-            });
-        }
+/// Restricts a Pod to these architectures. Node selector terms are alternatives, so each
+/// needs the requirement.
+pub(crate) fn require_architectures(affinity: &mut Affinity, architectures: &[String]) {
+    if architectures.is_empty() {
+        return;
+    }
+    let node_affinity = affinity.node_affinity.get_or_insert_default();
+    let required = &mut node_affinity.required_during_scheduling_ignored_during_execution;
+    let terms = &mut required.get_or_insert_default().node_selector_terms;
+    if terms.is_empty() {
+        terms.push(NodeSelectorTerm::default());
+    }
+    for term in terms {
+        let expressions = term.match_expressions.get_or_insert_default();
+        expressions.push(NodeSelectorRequirement {
+            key: crate::labels::ARCHITECTURE.to_owned(),
+            operator: "In".to_owned(),
+            values: Some(architectures.to_vec()),
+        });
     }
 }

@@ -150,6 +150,7 @@ fn changes() -> Vec<SpecMutation> {
         proxy: _,
         tls: _,
         platform: _,
+        architecture: _,
         identity: _,
         deletion_policy: _,
         protection: _,

@@ -243,6 +243,7 @@ fn warning_advice(warning: &ClusterWarning) -> Advice {
         }
         "AgentOutdated"
         | "InstancesShareZone"
+        | "MixedArchitectures"
         | "MemoryLimitNotInSpec"
         | "ProxyUpdatePending"
         | "RestoreStillSet"

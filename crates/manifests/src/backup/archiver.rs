@@ -67,6 +67,10 @@ fn pod_template(
     let name = &cluster.name;
     let mut pod = AuxiliaryPod::new(cluster, Component::Archiver, agent_image);
     pod.keep_only_node_constraints();
+    // Backup Jobs then run on the archiver's node.
+    if super::jobs::store_node(&backup.spec.store, name).is_some() {
+        crate::architecture::constrain(&mut pod.spec, cluster, None);
+    }
     pod.spec.init_containers = None;
     let safe_to_evict = pod.annotations.entry(labels::SAFE_TO_EVICT.to_owned());
     safe_to_evict.or_insert_with(|| "true".to_owned());

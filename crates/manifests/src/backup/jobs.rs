@@ -60,6 +60,7 @@ pub fn backup_job(
             preferred_during_scheduling_ignored_during_execution: None,
         });
     }
+    crate::architecture::constrain(&mut pod.spec, cluster, None);
     pod.add_args(to_strings(["backup", "create"]));
     pod.add_store(&spec.store, StoreAccess::Write);
     pod.add_args([

@@ -12,7 +12,7 @@ use crate::hash::{self, SPEC_HASH, SPEC_HASH_VARIABLE, TEMPLATE_ANNOTATION, TEMP
 use crate::labels::{self, Component};
 use crate::service::{PORT_AGENT, PORT_MYSQL, PORT_PROBES};
 use crate::validate::ValidatedCluster;
-use crate::{names, owner, quantity, server_id};
+use crate::{architecture, names, owner, platform, quantity, server_id};
 use api::PodTemplate;
 use k8s_openapi::api::core::v1::{
     Affinity, Container, ContainerPort, EmptyDirVolumeSource, EnvVar, HTTPGetAction, KeyToPath,
@@ -58,6 +58,7 @@ pub fn pod(cluster: &ValidatedCluster, instance: InstanceGeneration, agent_image
     let spec_hash = hash::compute_spec_hash(cluster, instance);
     let init_container = agent_init_container(cluster, agent_image, spec_hash.clone());
     let mut spec = pod_spec(cluster, instance, init_container);
+    architecture::constrain(&mut spec, cluster, Some(instance.ordinal));
     customization::apply(&mut spec, &cluster.pod_template);
     let mut annotations = annotations.clone();
     annotations.extend(autoscalers::default_annotations(
@@ -113,7 +114,7 @@ pub(crate) fn pod_spec(
     } = cluster.pod_template.clone();
     let mut affinity = affinity.unwrap_or_default();
     prefer_spreading(&mut affinity, &labels::instance_selector(cluster));
-    cluster.platform.require_architecture(&mut affinity);
+    platform::require_architectures(&mut affinity, &cluster.platform.architectures);
     PodSpec {
         hostname: Some(names::instance(&cluster.name, instance.ordinal)),
         subdomain: Some(names::headless_service(&cluster.name)),

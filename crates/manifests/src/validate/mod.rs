@@ -15,6 +15,7 @@ use std::ops::RangeInclusive;
 use crate::backup::{ValidatedBackup, differences, predecessor};
 use crate::config::{COMPONENTS_OPTION, check_allowed, component_list, is_component_name};
 use crate::identity::Identity;
+use crate::architecture::Architecture;
 use crate::platform::Platform;
 use crate::quantity;
 
@@ -52,6 +53,8 @@ pub struct ValidatedCluster {
     pub tls: TlsSpec,
     /// Not from the spec: the operator sets it.
     pub platform: Platform,
+    /// The operator sets it from the instances' nodes.
+    pub architecture: Architecture,
     /// Not from the spec: the operator reads it from the cluster's objects.
     pub identity: Identity,
     /// What happens to the volumes when the resource is deleted.
@@ -135,6 +138,7 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
         proxy: proxy.inspect(|proxy| validator.validate_proxy(proxy)),
         tls: validator.validate_tls(tls.unwrap_or_default()),
         platform: Platform::default(),
+        architecture: Architecture::Unknown,
         identity: Identity::Legacy,
         deletion_policy: deletion.policy,
         protection: deletion.protection,

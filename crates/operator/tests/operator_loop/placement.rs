@@ -1,5 +1,6 @@
-//! Warnings about instances that share a node or zone.
+//! Warnings about instances that share a node or zone, and their CPU architecture.
 
+use operator::platform::PlatformOptions;
 use serde_json::{Value, json};
 
 use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, cluster_event_messages};
@@ -75,4 +76,46 @@ async fn shared_zone_is_reported_once_there_are_enough_zones() {
     schedule(&env, ["a", "e", "c"]).await;
     assert_eq!(env.status("shop")["warnings"], Value::Null);
     assert_eq!(cluster_event_messages(&env, "InstancesShareZone").len(), 1);
+}
+
+/// Recreates the Pod of shop-2, and returns the architectures that the operator last requires in it.
+async fn architectures_of_next_pod(env: &TestEnv) -> Value {
+    env.api.delete("pods", "shop-2");
+    env.advance(WAIT_TIMEOUT).await;
+    let pod = env.api.get("pods", "shop-2").unwrap();
+    let nodes = &pod["spec"]["affinity"]["nodeAffinity"];
+    let term = &nodes["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"][0];
+    term["matchExpressions"].as_array().unwrap().last().unwrap()["values"].clone()
+}
+
+#[tokio::test(start_paused = true)]
+async fn architecture_is_required_once_the_cluster_is_no_longer_mixed() {
+    let (env, process) = start("mysql:9.7", 3).await;
+    let uid = || env.api.get("pods", "shop-1").unwrap()["metadata"]["uid"].clone();
+    let before = uid();
+    drop(process);
+    for (name, architecture) in [("a", "arm64"), ("b", "arm64"), ("c", "arm64"), ("d", "amd64")] {
+        let metadata = json!({"name": name, "labels": {"kubernetes.io/arch": architecture}});
+        let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata});
+        env.api.put("v1", "nodes", node);
+    }
+    let platform = PlatformOptions {
+        image_architectures: vec!["amd64".into(), "arm64".into()],
+        ..PlatformOptions::default()
+    };
+    let _next = OperatorProcess::start_with(&env, "operator-b", 1, "", platform);
+    env.advance(WAIT_TIMEOUT).await;
+    schedule(&env, ["a", "b", "d"]).await;
+    let warnings = env.status("shop")["warnings"].to_string();
+    assert!(warnings.contains("shop-2 on amd64; shop-0, shop-1 on arm64."), "{warnings}");
+    assert_eq!(architectures_of_next_pod(&env).await, json!(["amd64", "arm64"]));
+
+    schedule(&env, ["a", "b", "c"]).await;
+    assert_eq!(env.status("shop")["warnings"], Value::Null);
+    assert_idle(&env).await;
+    // The second Pod can have it only from the ConfigMap.
+    for _ in 0..2 {
+        assert_eq!(architectures_of_next_pod(&env).await, json!(["arm64"]));
+    }
+    assert_eq!(uid(), before);
 }

@@ -47,6 +47,7 @@ use error::ReconcileError;
 use images::check::reconcile_image_check;
 use owned_objects::OwnedObjects;
 use pass::Pass;
+use pods::architecture::architecture_warning;
 use pods::pending_reasons::PendingReasons;
 use pods::placement::placement_warnings;
 use pods::reconcile_pods;
@@ -279,6 +280,7 @@ impl ResourceReconciler {
         conditions.extend(self.growth.condition(&pass.resource.spec));
         let mut warnings = all_warnings(pass, review.warnings);
         warnings.extend(placement_warnings(pass, self.reporter.last_report()));
+        warnings.extend(architecture_warning(pass));
         warnings.extend(self.secrets.ca_rotation.warning.clone());
         warnings.extend(self.growth.warnings());
         warnings.extend_from_slice(self.proxy.warnings());

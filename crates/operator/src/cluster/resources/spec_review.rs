@@ -23,6 +23,7 @@ use super::images::{ImageAliases, matches_spec};
 use super::maintenance::{self, SeriesChange};
 use super::pass::Pass;
 use super::pods::admission::PodAdmission;
+use super::pods::architecture::observe_architecture;
 use super::pods::fallback::PodFallback;
 use super::pods::health::unstable_sidecar;
 use super::report::ReconciledState;
@@ -83,8 +84,7 @@ impl SpecReviewer {
             }
         };
         let last_spec = last_spec.map(Arc::as_ref);
-        desired.platform.clone_from(&pass.context.platform);
-        desired.identity = identity(pass);
+        add_observations(pass, &mut desired);
         option_file::resolve_settings(&pass.context.client, &mut desired, &mut review).await;
         if !review.is_accepted() && !has_previous_config(pass, last_spec) {
             return Some(review);
@@ -169,11 +169,17 @@ impl SpecReviewer {
     }
 }
 
+/// Fills in the fields that do not come from the MySQLCluster.
+fn add_observations(pass: Pass<'_>, cluster: &mut ValidatedCluster) {
+    cluster.platform.clone_from(&pass.context.platform);
+    cluster.architecture = observe_architecture(pass);
+    cluster.identity = identity(pass);
+}
+
 /// What a new leader uses while the spec is invalid. It starts no planned work.
 fn spec_for_repairs(pass: Pass<'_>) -> Option<Arc<ValidatedSpec>> {
     let mut spec = stored_spec_for_invalid(pass)?;
-    spec.cluster.platform.clone_from(&pass.context.platform);
-    spec.cluster.identity = identity(pass);
+    add_observations(pass, &mut spec.cluster);
     spec.restartable = Some(BTreeSet::new());
     spec.holds_volumes = true;
     Some(Arc::new(spec))

@@ -21,6 +21,7 @@ use kube::client::ClientBuilder;
 use leader::{CurrentTerm, LeaderOnlyLayer, LeaderTerm};
 use operator::faults::FaultInjector;
 use operator::metrics::Metrics;
+use operator::platform::PlatformOptions;
 use operator::{Dependencies, Options, run_with};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
@@ -52,6 +53,10 @@ impl OperatorProcess {
     }
 
     pub(crate) fn start_shard(env: &TestEnv, name: &str, server: usize, shard: &str) -> Self {
+        Self::start_with(env, name, server, shard, PlatformOptions::default())
+    }
+
+    pub(crate) fn start_with(env: &TestEnv, name: &str, server: usize, shard: &str, platform: PlatformOptions) -> Self {
         log::install();
         let crash_injector = CrashInjector::default();
         let metrics = Metrics::new();
@@ -102,7 +107,7 @@ impl OperatorProcess {
             operator_faults,
             listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),
             explain_listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),
-            platform: operator::platform::PlatformOptions::default(),
+            platform,
             log: logs::LogOptions::default(),
         };
         let stop = CancellationToken::new();

@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{Api, ResourceExt};
 use manifests::labels::MAINTENANCE_STATE;
 use manifests::quantity::normalized;
-use manifests::{FieldManager, ValidatedCluster, names, parse_user_config};
+use manifests::{Architecture, FieldManager, ValidatedCluster, names, parse_user_config};
 use wire::layout::MY_CNF_FILE;
 
 use super::apply::Applier;
@@ -18,6 +18,7 @@ use super::error::ReconcileError;
 use super::images::{matches_spec, mysqld_image};
 use super::owned_objects::OwnedObjects;
 use super::pass::Pass;
+use super::pods::architecture::STORED_ARCHITECTURE;
 use crate::k8s::ownership::is_created_by;
 use crate::model::maintenance::StoredMaintenance;
 use crate::model::validated_spec::ValidatedSpec;
@@ -43,6 +44,10 @@ pub(super) async fn reconcile_config_map(
         (ACCEPTED_IMAGE.to_owned(), valid_spec.cluster.image.clone()),
         (IMAGE_HISTORY.to_owned(), history),
     ]);
+    if let Architecture::Uniform(name) = &valid_spec.cluster.architecture {
+        let annotations = desired.annotations_mut();
+        annotations.insert(STORED_ARCHITECTURE.to_owned(), name.clone());
+    }
     let live = objects.config_maps.get(&desired.name_any()).cloned();
     // Another spelling of the same amounts, such as 1024Mi for 1Gi, causes no write.
     let resources = &valid_spec.cluster.resources;

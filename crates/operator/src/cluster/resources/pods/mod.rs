@@ -2,6 +2,7 @@
 
 pub(super) mod admission;
 mod adoption;
+pub(super) mod architecture;
 mod autoscalers;
 pub(super) mod fallback;
 pub(super) mod health;
