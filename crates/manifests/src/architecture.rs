@@ -38,7 +38,7 @@ pub(crate) fn constrain(spec: &mut PodSpec, cluster: &ValidatedCluster, ordinal:
         }
         Architecture::Undecided if ordinal == Some(0) => return,
         Architecture::Undecided => (labels::ORDINAL, "0"),
-        Architecture::Uniform(_) | Architecture::Unknown => (labels::ROLE, "primary"),
+        Architecture::Uniform(_) | Architecture::Unknown => (labels::ROLE, labels::ROLE_PRIMARY),
     };
     let mut instance = labels::instance_selector(cluster);
     instance.insert(key.to_owned(), value.to_owned());

@@ -243,7 +243,6 @@ fn warning_advice(warning: &ClusterWarning) -> Advice {
         }
         "AgentOutdated"
         | "InstancesShareZone"
-        | "MixedArchitectures"
         | "MemoryLimitNotInSpec"
         | "ProxyUpdatePending"
         | "RestoreStillSet"

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{PodTemplateSpec, Service, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use wire::layout;
 
-use super::pod::StoreAccess;
+use super::pod::{StoreAccess, store_node};
 use super::{
     ValidatedBackup, cluster_argument, differences, ignore_arguments, mysql_address, resources,
 };
@@ -68,7 +68,7 @@ fn pod_template(
     let mut pod = AuxiliaryPod::new(cluster, Component::Archiver, agent_image);
     pod.keep_only_node_constraints();
     // Backup Jobs then run on the archiver's node.
-    if super::jobs::store_node(&backup.spec.store, name).is_some() {
+    if store_node(&backup.spec.store, name).is_some() {
         crate::architecture::constrain(&mut pod.spec, cluster, None);
     }
     pod.spec.init_containers = None;

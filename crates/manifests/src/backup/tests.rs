@@ -450,3 +450,45 @@ fn the_log_limit_is_at_least_one_mebibyte() {
     });
     assert_eq!(accepted, [true, true, false, false, false, false, false]);
 }
+
+#[test]
+fn pods_that_clone_share_an_architecture_unless_the_template_chooses_one() {
+    use crate::{Architecture, volume_check};
+    const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
+
+    let instance = |ordinal| InstanceGeneration { ordinal, generation: 0 };
+    let pinned = |cluster: &ValidatedCluster| {
+        let [archiver, backup, _] = templates(cluster);
+        let placement = volume_check::Placement::AnyNode;
+        let check = volume_check::pod(cluster, instance(1), "uid", placement, IMAGE);
+        let pod = crate::pod(cluster, instance(1), IMAGE);
+        [pod.spec, check.spec, backup.spec, archiver.spec]
+            .map(|spec| json!(spec).to_string().contains(r#"["arm64"]"#))
+    };
+    for (store, pins_archiver) in [(bucket(), false), (json!({"url": "pvc://vault"}), true)] {
+        let mut cluster = with_store(&store);
+        cluster.platform.architectures = vec!["amd64".into(), "arm64".into()];
+        assert_eq!(pinned(&cluster), [false; 4]);
+
+        cluster.architecture = Architecture::Undecided;
+        let pods = [0, 1].map(|ordinal| crate::pod(&cluster, instance(ordinal), IMAGE));
+        let keys = pods.each_ref().map(|pod| {
+            json!(pod)["spec"]["affinity"]["podAffinity"][REQUIRED][0]["topologyKey"].clone()
+        });
+        assert_eq!(json!(keys), json!([null, "kubernetes.io/arch"]));
+
+        cluster.architecture = Architecture::Uniform("arm64".into());
+        assert_eq!(pinned(&cluster), [true, true, true, pins_archiver]);
+        assert_eq!(needs_restart(&pods[1], &cluster, instance(1)), Some(false));
+
+        let rule = json!({"key": "kubernetes.io/arch", "operator": "In", "values": ["amd64"]});
+        let terms = json!({"nodeSelectorTerms": [{"matchExpressions": [rule]}]});
+        for template in [
+            json!({"nodeSelector": {"kubernetes.io/arch": "amd64"}}),
+            json!({"affinity": {"nodeAffinity": {REQUIRED: terms}}}),
+        ] {
+            cluster.pod_template = serde_json::from_value(template).unwrap();
+            assert_eq!(pinned(&cluster), [false; 4]);
+        }
+    }
+}

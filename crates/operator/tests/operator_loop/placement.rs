@@ -82,7 +82,7 @@ async fn shared_zone_is_reported_once_there_are_enough_zones() {
 async fn architectures_of_next_pod(env: &TestEnv) -> Value {
     env.api.delete("pods", "shop-2");
     env.advance(WAIT_TIMEOUT).await;
-    let pod = env.api.get("pods", "shop-2").unwrap();
+    let pod = env.api.get("pods", "db", "shop-2").unwrap();
     let nodes = &pod["spec"]["affinity"]["nodeAffinity"];
     let term = &nodes["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"][0];
     term["matchExpressions"].as_array().unwrap().last().unwrap()["values"].clone()
@@ -91,7 +91,7 @@ async fn architectures_of_next_pod(env: &TestEnv) -> Value {
 #[tokio::test(start_paused = true)]
 async fn architecture_is_required_once_the_cluster_is_no_longer_mixed() {
     let (env, process) = start("mysql:9.7", 3).await;
-    let uid = || env.api.get("pods", "shop-1").unwrap()["metadata"]["uid"].clone();
+    let uid = || env.api.get("pods", "db", "shop-1").unwrap()["metadata"]["uid"].clone();
     let before = uid();
     drop(process);
     for (name, architecture) in [("a", "arm64"), ("b", "arm64"), ("c", "arm64"), ("d", "amd64")] {
