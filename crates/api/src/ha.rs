@@ -206,6 +206,9 @@ pub struct DifferenceRecord {
     pub since: u64,
     /// The table or other object that differs.
     pub object: String,
+    /// What kind of data differs. Rows if unset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<DifferenceKind>,
     /// Unix time at which the difference was found.
     pub found_at_seconds: u64,
     /// server_uuid of the primary from which the instance differed.
@@ -234,6 +237,15 @@ pub enum DifferenceState {
     Repaired,
     /// The rows were found equal, or an administrator declared them correct.
     Cleared,
+}
+
+/// What kind of data differs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum DifferenceKind {
+    /// The rows or the definition of a table.
+    Rows,
+    /// An account, a view, a stored program or a database.
+    Object,
 }
 
 /// A logged statement that has another effect when it is replicated or replayed.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use gtid::Uuid;
 use serde::{Deserialize, Serialize};
 
+use crate::indexes::IndexDifference;
 use crate::rows::Cursor;
 
 /// The default is the start. A checkpoint holds the key of one row, so it must not be logged.
@@ -19,6 +20,7 @@ pub struct Checkpoint {
     pub(crate) unsettled: u64,
     /// Only the first few.
     pub(crate) skipped: Vec<String>,
+    pub(crate) indexes: Vec<IndexDifference>,
 }
 
 /// What is compared next. The accounts come first, then the databases by name. In each, stored

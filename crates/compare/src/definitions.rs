@@ -158,7 +158,11 @@ impl Probe for Database<'_> {
     }
 }
 
-pub(crate) struct Tables<'a>(pub(crate) &'a Batch);
+pub(crate) struct Tables<'a> {
+    pub(crate) batch: &'a Batch,
+    /// The aspect of the non-unique indexes, if it is not that of the other indexes.
+    pub(crate) index_aspect: Option<&'static str>,
+}
 
 impl Probe for Tables<'_> {
     type Key = Aspect;
@@ -168,7 +172,7 @@ impl Probe for Tables<'_> {
         server: &mut Server,
         _only: Option<&BTreeSet<Aspect>>,
     ) -> Result<Digests<Aspect>, Error> {
-        let tables = self.0.condition();
+        let tables = self.batch.condition();
         let mut objects = Objects::default();
         let existing = format!(
             "SELECT table_name, table_collation FROM information_schema.tables \
@@ -179,7 +183,7 @@ impl Probe for Tables<'_> {
              WHERE {tables}"
         )];
         for row in server.query(&existing).await? {
-            let name = self.0.name(&row.text(0));
+            let name = self.batch.name(&row.text(0));
             objects.add(
                 &name.object(),
                 "options",
@@ -189,10 +193,11 @@ impl Probe for Tables<'_> {
             queries.push(format!("SHOW CREATE TABLE {}", name.quoted()));
         }
         let add = |query, row: Row| {
-            let object = self.0.name(&row.text(0)).object();
+            let object = self.batch.name(&row.text(0)).object();
             if query > 0 {
                 for (aspect, element) in normalize::table(row.bytes(1)) {
-                    objects.add(&object, aspect, element);
+                    let own = self.index_aspect.filter(|_| element.starts_with("KEY "));
+                    objects.add(&object, own.unwrap_or(aspect), element);
                 }
             } else if objects.contains(&object) {
                 let collation = normalize::collation(&row.text(2));

@@ -9,6 +9,7 @@
 mod accounts;
 mod checkpoint;
 mod definitions;
+mod indexes;
 mod layout;
 mod names;
 mod normalize;
@@ -26,6 +27,7 @@ use gtid::Uuid;
 use wire::quote;
 
 pub use checkpoint::Checkpoint;
+pub use indexes::IndexDifference;
 pub use names::TableName;
 pub use report::{Difference, Lockout, Report, count};
 pub use server::{Error, Side};
@@ -106,6 +108,7 @@ impl Comparer {
                 rows: checkpoint.rows,
                 unsettled: checkpoint.unsettled,
                 skipped: checkpoint.skipped,
+                indexes: checkpoint.indexes,
                 ..Report::default()
             },
         }
@@ -120,6 +123,7 @@ impl Comparer {
             rows: self.report.rows,
             unsettled: self.report.unsettled,
             skipped: skipped.cloned().collect(),
+            indexes: self.report.indexes.clone(),
         }
     }
 

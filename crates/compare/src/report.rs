@@ -1,7 +1,9 @@
 //! What a comparison has found.
 
 use gtid::Uuid;
+use wire::comparison::DifferenceKind;
 
+use crate::indexes::IndexDifference;
 use crate::names::TableName;
 use crate::settle::Values;
 
@@ -29,6 +31,8 @@ pub struct Report {
     pub notes: Vec<String>,
     /// What the standby has in place of the accounts that differ because it lacks their plugin.
     pub lockout: Option<Lockout>,
+    /// The first tables whose non-unique indexes differ. On a standby, these are `differences`.
+    pub indexes: Vec<IndexDifference>,
     pub tables: u64,
     pub tables_done: u64,
     /// The number of rows that were read on the source.
@@ -53,6 +57,11 @@ impl Report {
                 DIFFERENCES_MAX,
             );
         }
+        for found in &findings.indexes {
+            self.indexes.retain(|it| it.object != found.object);
+            self.indexes.push(found.clone());
+        }
+        self.indexes.truncate(DIFFERENCES_MAX);
         add_omissions(&mut self.skipped, &findings.skipped);
         add_omissions(&mut self.notes, &findings.notes);
         self.lockout = self.lockout.max(findings.lockout);
@@ -76,6 +85,13 @@ pub struct Difference {
 }
 
 impl Difference {
+    pub fn kind(&self) -> DifferenceKind {
+        match self.table {
+            Some(_) => DifferenceKind::Rows,
+            None => DifferenceKind::Object,
+        }
+    }
+
     /// `predicate` follows the object in the description.
     pub(crate) fn new(
         object: &str,
@@ -97,6 +113,7 @@ impl Difference {
 #[derive(Default)]
 pub(crate) struct Findings {
     pub(crate) differences: Vec<Difference>,
+    pub(crate) indexes: Vec<IndexDifference>,
     pub(crate) skipped: Vec<String>,
     pub(crate) notes: Vec<String>,
     pub(crate) lockout: Option<Lockout>,

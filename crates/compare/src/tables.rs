@@ -10,7 +10,7 @@ use crate::report::Findings;
 use crate::rows::{Checksums, Scan};
 use crate::server::Error;
 use crate::servers::Servers;
-use crate::{Task, objects};
+use crate::{Task, indexes, objects};
 
 /// Returns the task that remains for each table.
 pub(crate) async fn compare(
@@ -18,13 +18,24 @@ pub(crate) async fn compare(
     batch: &Batch,
     findings: &mut Findings,
 ) -> Result<Vec<Task>, Error> {
-    let mut mismatches = servers.settle(&Tables(batch)).await?;
+    let index_aspect = servers.are_instances().then_some(indexes::ASPECT);
+    let tables = Tables {
+        batch,
+        index_aspect,
+    };
+    let mut mismatches = servers.settle(&tables).await?;
     findings.unsettled += mismatches.unsettled;
     let mut layouts = Layout::read(&mut servers.source, batch).await?;
     let mut tasks = Vec::new();
     for name in batch.tables() {
         let object = name.object();
-        let different = objects::take(&mut mismatches.different, &object);
+        let mut different = objects::take(&mut mismatches.different, &object);
+        if let Some(values) = different.remove(&(object.clone(), indexes::ASPECT))
+            && different.is_empty()
+        {
+            let found = indexes::describe(servers, &name, values.differing()).await?;
+            findings.indexes.push(found);
+        }
         let mut excluded = BTreeSet::new();
         for values in different.values() {
             excluded.extend(values.differing());

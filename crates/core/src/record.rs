@@ -240,11 +240,21 @@ pub enum MarkState {
     Cleared,
 }
 
+/// What kind of data differs. Each can give wrong results, spread by cloning and be the only copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DifferenceKind {
+    /// The rows or the definition of a table.
+    Rows,
+    /// An account, a view, a stored program or a database.
+    Object,
+}
+
 /// What differs, and what shows that the primary's side is the correct one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evidence {
     /// The kind and name of the table or other object.
     pub object: String,
+    pub kind: DifferenceKind,
     pub found_at_seconds: u64,
     /// The primary from which the instance differed.
     pub primary: Uuid,

@@ -4,6 +4,8 @@
 use gtid::GtidSet;
 use serde::{Deserialize, Serialize};
 
+use crate::comparison::DifferenceKind;
+
 /// The MySQL account of the archiver and of backup Jobs. It authenticates with a certificate.
 pub const BACKUP_USER: &str = "katazuke_backup";
 /// A user variable in the archiver's session on the primary, with the GTIDs that it has received.
@@ -70,6 +72,9 @@ pub struct InstanceDifference {
     pub server: String,
     /// What differed, such as "table `shop`.`orders`".
     pub object: String,
+    /// The kind of `object`.
+    #[serde(default, skip_serializing_if = "DifferenceKind::is_rows")]
+    pub kind: DifferenceKind,
     /// When it was found.
     pub found_at: i64,
     /// The last earlier time at which all instances were proven equal.

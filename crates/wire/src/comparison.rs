@@ -1,7 +1,7 @@
 //! The comparison of a cluster's instances with each other. The primary's agent compares and
 //! reports, and the operator decides what follows from a difference.
 
-use std::fmt;
+use std::{collections::BTreeSet, fmt};
 
 use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
@@ -34,6 +34,37 @@ pub struct State {
     /// At most one per replica. It stays until the object compares equal, or until the replica or
     /// the primary is another server.
     pub differences: Vec<Difference>,
+    /// Only the current primary reports it. Absent from old agents.
+    pub proof: Option<Proof>,
+}
+
+/// The last comparison that found everything equal on all instances.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Proof {
+    /// The servers that it compared.
+    pub servers: BTreeSet<Uuid>,
+    /// The servers that may have been the primary since it began.
+    pub primaries: BTreeSet<Uuid>,
+}
+
+/// What differs. A non-unique index is not reported as a difference, because an old operator would
+/// take it for rows.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DifferenceKind {
+    /// An account, a view, a stored program or a database.
+    Object,
+    /// A table's rows, or the definition that governs them. Also any missing or unknown kind.
+    #[default]
+    #[serde(other)]
+    Rows,
+}
+
+impl DifferenceKind {
+    /// Whether this is the default, which need not be encoded.
+    pub fn is_rows(&self) -> bool {
+        *self == Self::Rows
+    }
 }
 
 /// A sample of a running full comparison. While that advances, it is renewed at least hourly.
@@ -110,6 +141,9 @@ pub struct Difference {
     /// What differs, such as "table `shop`.`orders`". If several objects do, it is one with the
     /// weakest evidence, so that `agreeing` or `cause` speaks for all of them.
     pub object: String,
+    /// The kind of `object`.
+    #[serde(default)]
+    pub kind: DifferenceKind,
     /// The replicas that were read as equal to the primary where this one differs.
     #[serde(default)]
     pub agreeing: Vec<Uuid>,

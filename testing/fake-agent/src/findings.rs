@@ -1,7 +1,9 @@
 //! Converts the simulator's findings about rows to wire types.
 
 use katazuke_core::observed::Findings;
-use wire::comparison::{Difference, LoggedCause, Outcome, RowMismatch, State};
+use wire::comparison::{
+    Difference, DifferenceKind, LoggedCause, Outcome, Proof, RowMismatch, State,
+};
 
 /// `None`, as from an older agent, until the model has compared the instances.
 pub(crate) fn comparison(findings: &Findings) -> Option<Box<State>> {
@@ -12,6 +14,7 @@ pub(crate) fn comparison(findings: &Findings) -> Option<Box<State>> {
         version: it.version.0,
         found_at_seconds: it.evidence.found_at_seconds,
         object: it.evidence.object.clone(),
+        kind: DifferenceKind::Rows,
         agreeing: it.evidence.witnesses.clone(),
         cause: it.evidence.cause.as_ref().map(|cause| LoggedCause {
             gtid: cause.gtid.clone(),
@@ -25,6 +28,10 @@ pub(crate) fn comparison(findings: &Findings) -> Option<Box<State>> {
             ..Outcome::default()
         }),
         differences: differences.collect(),
+        proof: findings.proof.as_ref().map(|it| Proof {
+            servers: it.servers.iter().copied().collect(),
+            primaries: it.primaries.iter().copied().collect(),
+        }),
         ..State::default()
     }))
 }

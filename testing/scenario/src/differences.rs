@@ -1,8 +1,8 @@
 //! Parses marks, which follow the record, and findings, which follow their instance.
 
 use gtid::Uuid;
-use katazuke_core::observed::{Difference, EqualServers, RowMismatch};
-use katazuke_core::record::{Evidence, LoggedCause, Mark, MarkState};
+use katazuke_core::observed::{Difference, EqualServers, Proof, RowMismatch};
+use katazuke_core::record::{DifferenceKind, Evidence, LoggedCause, Mark, MarkState};
 use katazuke_core::{Observed, Ordinal, Seen, Version};
 
 use crate::tokens::{Result, Tokens};
@@ -31,6 +31,12 @@ pub(crate) fn parse(observed: &mut Observed, head: &str, tokens: &Tokens) -> Res
             agent.findings.equal = Some(EqualServers {
                 version: Version(tokens.number("v", 0)?),
                 servers: parse_uuids(tokens, "server")?,
+            });
+        }
+        "proof" => {
+            agent.findings.proof = Some(Proof {
+                servers: parse_uuids(tokens, "server")?,
+                primaries: parse_uuids(tokens, "primary")?,
             });
         }
         _ => {
@@ -68,6 +74,11 @@ fn parse_evidence(tokens: &Tokens) -> Result<Evidence> {
     };
     Ok(Evidence {
         object: required(tokens, "object")?.to_owned(),
+        kind: if tokens.has("not-rows") {
+            DifferenceKind::Object
+        } else {
+            DifferenceKind::Rows
+        },
         found_at_seconds: tokens.number("at", 0)?,
         primary: parse_uuid(required(tokens, "primary")?)?,
         witnesses: parse_uuids(tokens, "witness")?,

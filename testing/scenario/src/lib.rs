@@ -150,7 +150,7 @@ fn parse_line(observed: &mut Observed, line: &str) -> Result<()> {
             };
             return Ok(());
         }
-        "mark" | "difference" | "equal" | "mismatch" => {
+        "mark" | "difference" | "equal" | "proof" | "mismatch" => {
             differences::parse(observed, head, &tokens)?;
         }
         "prepared" => observed

@@ -195,7 +195,8 @@ impl Catalog {
         let mut servers = all
             .filter(|other| leads_to(other, backup) || leads_to(backup, other))
             .filter_map(Backup::server);
-        difference.object.starts_with("table ")
+        // A verification compares only tables.
+        difference.kind.is_rows()
             && servers.any(|server| self.differences.values().all(|it| it.server != server))
     }
 }

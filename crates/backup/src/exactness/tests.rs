@@ -1,5 +1,7 @@
 //! Tests which backups and times each kind of difference affects.
 
+use wire::comparison::DifferenceKind;
+
 use super::*;
 use crate::{
     format::{
@@ -38,6 +40,7 @@ pub(crate) fn mark(catalog: &mut Catalog, cause: DifferenceCause, equal_at: Opti
     let difference = InstanceDifference {
         server: "marked".to_owned(),
         object: "table `shop`.`t`".to_owned(),
+        kind: DifferenceKind::Rows,
         found_at: 0,
         equal_at,
         cause,
@@ -148,4 +151,19 @@ fn a_second_statement_has_its_own_record_and_period() {
     assert_eq!(stop(0, "a:1-30"), Some(&set("a:15")));
     assert_eq!(stop(1, "a:1-30"), Some(&set("a:25")));
     assert_eq!(stop(1, "a:1-24"), None);
+}
+
+#[test]
+fn the_kind_decides_whether_equal_tables_prove_a_backup_exact() {
+    for (kind, expected) in [
+        (DifferenceKind::Rows, "[] [] -"),
+        (DifferenceKind::Object, "[20] [] RestoreInexact"),
+    ] {
+        let mut catalog = copied_from(&["other", "marked"]);
+        mark(&mut catalog, DifferenceCause::Instance, None);
+        catalog.differences.get_mut("0").unwrap().kind = kind;
+        let verification = catalog.backups[1].verification.as_mut().unwrap();
+        verification.replayed_from = Some("10".to_owned());
+        assert_eq!(effects(&catalog), expected);
+    }
 }

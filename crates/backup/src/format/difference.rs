@@ -2,6 +2,7 @@
 //! never deleted, because they are few and a manifest can refer to them.
 
 use wire::backup::{DifferenceCause, InstanceDifference};
+use wire::comparison::DifferenceKind;
 
 use super::{encode, sha256};
 use crate::{BackupError, store::Store};
@@ -38,6 +39,7 @@ pub(crate) fn unreadable(id: &str) -> InstanceDifference {
     InstanceDifference {
         server: String::new(),
         object: format!("what the damaged object {} names", difference_key(id)),
+        kind: DifferenceKind::Rows,
         found_at: 0,
         equal_at: None,
         cause: DifferenceCause::Unknown,

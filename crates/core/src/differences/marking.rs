@@ -3,9 +3,10 @@
 use gtid::GtidSet;
 
 use super::repair::is_reference;
+use super::witnesses::keep_independent;
 use super::{is_marked, marks, primary_mark, server_uuid};
 use crate::observed::{Agent, Findings, Observed};
-use crate::record::{Evidence, LoggedCause, Mark, MarkState, Ordinal, Record};
+use crate::record::{DifferenceKind, Evidence, LoggedCause, Mark, MarkState, Ordinal, Record};
 
 /// The number of ended marks to keep per instance, to recognize a difference that returns.
 const ENDED_MAX: usize = 4;
@@ -84,9 +85,13 @@ fn new_mark(observed: &Observed, ordinal: Ordinal) -> Option<Mark> {
         return None;
     }
     let generation = observed.instances.get(&ordinal)?.pvc.present()?.generation;
-    let compared = current_difference(observed, ordinal).cloned();
+    let proof = primary_findings(observed).and_then(|it| it.proof.as_ref());
+    let independent = |it| keep_independent(it, server_uuid(observed, ordinal), proof);
+    let compared = current_difference(observed, ordinal)
+        .cloned()
+        .map(independent);
     let evidence = match observed.record.mark(ordinal) {
-        None => compared.or_else(|| mismatch_evidence(observed, ordinal))?,
+        None => compared.or_else(|| mismatch_evidence(observed, ordinal).map(independent))?,
         Some(mark) => {
             compared.filter(|it| mark.generation == generation && supersedes(it, mark))?
         }
@@ -164,6 +169,7 @@ fn mismatch_evidence(observed: &Observed, ordinal: Ordinal) -> Option<Evidence> 
     let others = record.ackers.iter().filter(|it| it.ordinal != ordinal);
     Some(Evidence {
         object: mismatch.object.clone(),
+        kind: DifferenceKind::Rows,
         found_at_seconds: mismatch.at_seconds,
         primary: record.primary.as_ref()?.uuid,
         witnesses: others.map(|it| it.uuid).collect(),

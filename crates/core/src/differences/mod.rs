@@ -3,6 +3,7 @@
 
 pub(crate) mod marking;
 pub(crate) mod repair;
+mod witnesses;
 
 use gtid::Uuid;
 

@@ -66,7 +66,7 @@ fn next_step(observed: &Observed, instance: Ordinal, step: RepairStep) -> String
 fn ask(observed: &Observed, instance: Ordinal, question: RepairQuestion) -> String {
     let cause = match question {
         RepairQuestion::NoEvidence => {
-            "no other replica agrees with the primary, so either side may be correct"
+            "no independent replica confirms the primary's data, so either side may be correct"
         }
         RepairQuestion::PrimaryUnverified => {
             "the difference arose under another primary, so either side may be correct"

@@ -5,7 +5,7 @@ use gtid::Uuid;
 use super::print::format_uuid;
 use super::print_snapshot::LineBuilder;
 use crate::observed::Findings;
-use crate::record::{Evidence, Mark, MarkState, Ordinal};
+use crate::record::{DifferenceKind, Evidence, Mark, MarkState, Ordinal};
 
 pub(super) fn mark_line(mark: &Mark) -> String {
     let mut line = line_of(mark.ordinal);
@@ -34,6 +34,12 @@ pub(super) fn finding_lines(agent: Ordinal, findings: &Findings) -> Vec<String> 
         write_uuids(&mut line, "server", &equal.servers);
         lines.push(format!("equal: {line}"));
     }
+    if let Some(proof) = &findings.proof {
+        let mut line = line_of(agent);
+        write_uuids(&mut line, "server", &proof.servers);
+        write_uuids(&mut line, "primary", &proof.primaries);
+        lines.push(format!("proof: {line}"));
+    }
     if let Some(mismatch) = &findings.mismatch {
         let mut line = line_of(agent);
         line.quoted("object", Some(&mismatch.object));
@@ -53,6 +59,7 @@ fn line_of(instance: Ordinal) -> LineBuilder {
 
 fn write_evidence(line: &mut LineBuilder, evidence: &Evidence) {
     line.quoted("object", Some(&evidence.object));
+    line.flag_if(evidence.kind == DifferenceKind::Object, "not-rows");
     line.value_unless_default("at", evidence.found_at_seconds, &0);
     line.value("primary", format_uuid(evidence.primary));
     write_uuids(line, "witness", &evidence.witnesses);

@@ -10,6 +10,7 @@ pub struct Findings {
     pub differences: Vec<Difference>,
     /// The last full comparison, unless it skipped an object.
     pub equal: Option<EqualServers>,
+    pub proof: Option<Proof>,
     /// Why the agent's own applier has stopped.
     pub mismatch: Option<RowMismatch>,
 }
@@ -29,6 +30,14 @@ pub struct EqualServers {
     /// The version that the agent had seen when the comparison began.
     pub version: Version,
     pub servers: Vec<Uuid>,
+}
+
+/// The last comparison that found everything equal on all instances.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Proof {
+    pub servers: Vec<Uuid>,
+    /// The servers that may have been the primary since it began.
+    pub primaries: Vec<Uuid>,
 }
 
 /// A transaction that does not fit the replica's rows.

@@ -2,6 +2,7 @@
 
 use api::{DifferenceRecord, DifferenceState, MySQLCluster};
 use wire::backup::{ACCEPT_INEXACT_RESTORE, DifferenceCause, InstanceDifference};
+use wire::comparison::DifferenceKind;
 
 use super::pod::named_args;
 
@@ -37,6 +38,10 @@ fn convert(cluster: &MySQLCluster, record: &DifferenceRecord) -> InstanceDiffere
     InstanceDifference {
         server: record.uuid.clone().unwrap_or_default(),
         object: record.object.clone(),
+        kind: match record.kind {
+            Some(api::DifferenceKind::Rows) | None => DifferenceKind::Rows,
+            Some(api::DifferenceKind::Object) => DifferenceKind::Object,
+        },
         found_at,
         equal_at: equal_at.filter(|at| *at < found_at),
         cause: cause(records(cluster), record),

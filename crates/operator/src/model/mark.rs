@@ -1,7 +1,7 @@
 //! Lossless conversion between an entry of `status.ha.differences` and core's `Mark`.
 
 use api::{DifferenceRecord, DifferenceState, LoggedCauseRecord};
-use katazuke_core::record::{Evidence, LoggedCause, Mark, MarkState};
+use katazuke_core::record::{DifferenceKind, Evidence, LoggedCause, Mark, MarkState};
 use katazuke_core::{Ordinal, Version};
 
 use super::record::{RecordParseError, parse_field};
@@ -23,6 +23,10 @@ pub(super) fn from_api(stored: &DifferenceRecord) -> Result<Mark, RecordParseErr
         since: Version(stored.since),
         evidence: Evidence {
             object: stored.object.clone(),
+            kind: match stored.kind {
+                Some(api::DifferenceKind::Rows) | None => DifferenceKind::Rows,
+                Some(api::DifferenceKind::Object) => DifferenceKind::Object,
+            },
             found_at_seconds: stored.found_at_seconds,
             primary: parse_field("differences.primary", &stored.primary)?,
             witnesses: witnesses
@@ -55,6 +59,10 @@ pub(super) fn to_api(mark: &Mark) -> DifferenceRecord {
         },
         since: mark.since.0,
         object: evidence.object.clone(),
+        kind: match evidence.kind {
+            DifferenceKind::Rows => None,
+            DifferenceKind::Object => Some(api::DifferenceKind::Object),
+        },
         found_at_seconds: evidence.found_at_seconds,
         primary: evidence.primary.to_string(),
         witnesses: evidence.witnesses.iter().map(ToString::to_string).collect(),

@@ -383,7 +383,7 @@ pub(crate) fn is_bootstrapped(cluster: &MySQLCluster) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use katazuke_core::record::{Evidence, LoggedCause, Mark, MarkState};
+    use katazuke_core::record::{DifferenceKind, Evidence, LoggedCause, Mark, MarkState};
 
     use super::*;
 
@@ -406,7 +406,8 @@ mod tests {
             state: MarkState::Repaired,
             since: Version(5),
             evidence: Evidence {
-                object: "table `shop`.`orders`".into(),
+                object: "view `shop`.`orders`".into(),
+                kind: DifferenceKind::Object,
                 found_at_seconds: 20,
                 primary: B.parse().unwrap(),
                 witnesses: vec![A.parse().unwrap()],

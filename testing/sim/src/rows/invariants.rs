@@ -14,6 +14,11 @@ use crate::world::Simulation;
 
 impl Simulation {
     pub(crate) fn check_new_volumes(&mut self, next: &Record) {
+        if let (Some(proof), Some(primary)) = (&mut self.rows.proof, &next.primary)
+            && !proof.primaries.contains(&primary.uuid)
+        {
+            proof.primaries.push(primary.uuid);
+        }
         if next.handled_consents != self.api.record.handled_consents {
             return;
         }

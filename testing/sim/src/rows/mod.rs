@@ -4,8 +4,8 @@
 mod administrator;
 mod invariants;
 
-use katazuke_core::observed::{Difference, EqualServers, Findings, RowMismatch};
-use katazuke_core::record::{Evidence, LoggedCause, Ordinal};
+use katazuke_core::observed::{Difference, EqualServers, Findings, Proof, RowMismatch};
+use katazuke_core::record::{DifferenceKind, Evidence, LoggedCause, Ordinal};
 
 use crate::disk::{DataDir, TransactionId, contains_gtid, gtid_set};
 use crate::event::Event;
@@ -53,6 +53,7 @@ pub(crate) struct RowModel {
     /// The special statement of this run, and the rows on which it ran.
     statement: Option<(Statement, TransactionId, Rows)>,
     keeps_corrupting: Option<Ordinal>,
+    proof: Option<Proof>,
     /// An administrator can change this.
     correct: Rows,
     /// Wrong rows were cloned before any mark could prevent it, so they may have a majority.
@@ -106,6 +107,14 @@ impl Simulation {
     }
 
     pub(crate) fn inject_row_fault(&mut self, fault: RowFault) -> Option<()> {
+        // A comparison is taken to have found all instances equal just before the first fault.
+        if self.rows.proof.is_none() {
+            let data = self.volumes.values().filter_map(|it| Some(it.data()?.uuid));
+            self.rows.proof = Some(Proof {
+                servers: data.collect(),
+                primaries: self.api.record.primary.iter().map(|it| it.uuid).collect(),
+            });
+        }
         match fault {
             RowFault::Corrupt(victim) => {
                 self.server_and_data(self.process_of(victim)?)?.1.rows = Rows::Changed;
@@ -185,6 +194,7 @@ impl Simulation {
                 at_seconds: 0,
                 is_explained: statement == Statement::Unrepeatable,
             }),
+            proof: self.rows.proof.clone(),
             ..server.findings.clone()
         })
     }
@@ -204,6 +214,7 @@ impl Simulation {
             .partition(|it| it.rows == primary.rows);
         let evidence = Evidence {
             object: OBJECT.to_owned(),
+            kind: DifferenceKind::Rows,
             found_at_seconds: 0,
             primary: primary.uuid,
             witnesses: equal.iter().map(|it| it.uuid).collect(),
@@ -222,7 +233,7 @@ impl Simulation {
         self.server_and_data(id)?.0.findings = Findings {
             differences: differences.collect(),
             equal: Some(EqualServers { version, servers }),
-            mismatch: None,
+            ..Findings::default()
         };
         Some(())
     }

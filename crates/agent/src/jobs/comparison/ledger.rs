@@ -1,12 +1,12 @@
 //! What the comparisons have found and have yet to do. It outlasts the agent and the primary. An
-//! outdated or lost ledger only causes work to be repeated.
+//! outdated or lost ledger only causes repeated work, or a question instead of a repair.
 
 use std::collections::BTreeSet;
 
-use compare::{Checkpoint, Report};
+use compare::{Checkpoint, IndexDifference, Report};
 use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
-use wire::comparison::{Difference, Outcome, Progress, State};
+use wire::comparison::{Difference, Outcome, Progress, Proof, State};
 
 use super::suspects::Suspects;
 
@@ -20,11 +20,15 @@ pub(super) struct Ledger {
     /// The version of the HA record and a count of changes. The highest is the newest.
     pub(super) revision: (u64, u64),
     pub(super) primary: Option<Uuid>,
+    /// The last epoch whose primary is noted in `proof` and `run`.
+    pub(super) epoch: u64,
+    pub(super) proof: Option<Proof>,
     pub(super) run: Option<Run>,
     pub(super) last: Option<Outcome>,
     /// The servers with which the latest full comparison began.
     pub(super) attempted: BTreeSet<Uuid>,
     pub(super) findings: Vec<Finding>,
+    pub(super) indexes: Vec<IndexDifference>,
     pub(super) suspects: Suspects,
 }
 
@@ -39,6 +43,8 @@ pub(super) struct Run {
     pub(super) is_requested: bool,
     /// The servers that have taken part in every step.
     pub(super) present: BTreeSet<Uuid>,
+    /// The servers that may have been the primary since its start.
+    pub(super) primaries: BTreeSet<Uuid>,
     pub(super) checkpoint: Checkpoint,
     pub(super) progress: Option<Progress>,
 }
@@ -52,9 +58,10 @@ pub(super) struct Finding {
     pub(super) is_current: bool,
 }
 
-/// Orders the evidence that the primary is right, weakest first.
-fn evidence(difference: &Difference) -> (usize, bool) {
-    (difference.agreeing.len(), difference.cause.is_some())
+/// Orders the evidence that the primary is right, weakest first. A cause outranks any number of
+/// agreeing replicas, because the operator may find none of them independent.
+fn evidence(difference: &Difference) -> (bool, usize) {
+    (difference.cause.is_some(), difference.agreeing.len())
 }
 
 impl Ledger {
@@ -68,6 +75,51 @@ impl Ledger {
             self.suspects.is_incomplete = true;
             self.run = None;
         }
+    }
+
+    /// Notes the primary of an epoch. In an epoch that the ledger has missed, it could be any server.
+    pub(super) fn enter_epoch(&mut self, epoch: u64, primary: Uuid) {
+        let has_gap = self.epoch == 0 || !matches!(epoch.checked_sub(self.epoch), Some(0 | 1));
+        self.epoch = epoch;
+        let proof = self
+            .proof
+            .iter_mut()
+            .map(|it| (&mut it.primaries, &it.servers));
+        let run = self
+            .run
+            .iter_mut()
+            .map(|it| (&mut it.primaries, &it.present));
+        for (primaries, servers) in proof.chain(run) {
+            primaries.insert(primary);
+            if has_gap {
+                primaries.extend(servers);
+            }
+        }
+    }
+
+    /// Draws the conclusions from `run`, which has just finished, that need all `replicas` of the
+    /// cluster. A clone that equals only its donor proves nothing.
+    pub(super) fn conclude(&mut self, run: Run, report: &Report, replicas: &BTreeSet<Uuid>) {
+        if !run.present.is_superset(replicas) {
+            return;
+        }
+        self.indexes.clone_from(&report.indexes);
+        let complete = self.last.iter().filter(|it| it.skipped.is_empty());
+        let servers: BTreeSet<_> = complete.flat_map(|it| &it.equal).copied().collect();
+        if servers.is_superset(replicas) {
+            let primaries = run.primaries;
+            self.proof = Some(Proof { servers, primaries });
+        }
+    }
+
+    pub(super) fn record_indexes(&mut self, report: &Report) {
+        for found in &report.indexes {
+            match self.indexes.iter_mut().find(|it| it.object == found.object) {
+                Some(known) => known.clone_from(found),
+                None => self.indexes.push(found.clone()),
+            }
+        }
+        self.indexes.truncate(FINDINGS_PER_REPLICA_MAX);
     }
 
     /// `replicas` must be all replicas of the cluster.
@@ -204,6 +256,7 @@ impl Ledger {
             running_since_seconds: self.run.as_ref().map(|it| it.started_at_seconds),
             progress: self.run.as_ref().and_then(|it| it.progress.clone()),
             postponed,
+            proof: self.proof.clone(),
             last: self.last.clone(),
             differences: replicas.into_iter().filter_map(weakest).collect(),
         }
@@ -212,7 +265,7 @@ impl Ledger {
 
 #[cfg(test)]
 mod tests {
-    use wire::comparison::LoggedCause;
+    use wire::comparison::{DifferenceKind, LoggedCause};
 
     use super::*;
 
@@ -225,11 +278,29 @@ mod tests {
             version: 1,
             found_at_seconds: 1,
             object: object.to_string(),
+            kind: DifferenceKind::Rows,
             agreeing: Vec::new(),
             cause: cause_seconds.map(|at_seconds| LoggedCause {
                 gtid: GtidSet::new(),
                 at_seconds,
             }),
+        }
+    }
+
+    #[test]
+    fn any_server_may_have_been_the_primary_of_a_missed_epoch() {
+        let [a, b, c] = [1, 2, 3].map(|it| Uuid::from_bytes([it; 16]));
+        let mut ledger = Ledger {
+            epoch: 1,
+            proof: Some(Proof {
+                servers: [a, b, c].into(),
+                primaries: [a].into(),
+            }),
+            ..Ledger::default()
+        };
+        for (epoch, expected) in [(2, BTreeSet::from([a, b])), (4, [a, b, c].into())] {
+            ledger.enter_epoch(epoch, b);
+            assert_eq!(ledger.state(None).proof.unwrap().primaries, expected);
         }
     }
 

@@ -1,10 +1,12 @@
-//! The output of `agent compare --instances`.
+//! The output of `agent compare --instances`, and the warning about indexes.
 
-use compare::{Report, count};
-use wire::{TopologyMember, source::Comparison};
+use compare::{IndexDifference, Report, count};
+use wire::{MESSAGE_BYTES_MAX, TopologyMember, source::Comparison};
 
 use super::ledger::{FINDINGS_PER_REPLICA_MAX, Ledger};
 use super::replicas::Replicas;
+
+const COMPARE_AGAIN: &str = "For the correction, run `kubectl katazuke compare` with --instances.";
 
 pub(super) fn progress(ledger: &Ledger, report: &Report) -> Comparison {
     let run = ledger.run.as_ref();
@@ -62,6 +64,8 @@ pub(super) fn result(ledger: &Ledger, report: &Report, replicas: &Replicas) -> C
         }
     }
     lines.extend(replicas.obstacles());
+    let indexes = ledger.indexes.iter();
+    lines.extend(indexes.map(|it| format!("Warning: {}", index_difference(it, replicas))));
     if last.unsettled > 0 {
         lines.push(format!(
             "Rows and definitions that changed too often to be compared: {}.",
@@ -112,4 +116,44 @@ fn findings(ledger: &Ledger, replica: &TopologyMember, members: &[TopologyMember
         lines.push("  Further differences are not listed.".to_owned());
     }
     lines
+}
+
+pub(super) fn index_warning(ledger: &Ledger, replicas: &Replicas) -> Option<String> {
+    let first = ledger
+        .indexes
+        .first()
+        .filter(|_| replicas.members.len() + replicas.missing > 0)?;
+    let message = index_difference(first, replicas);
+    // A truncated statement could drop an index without adding it again.
+    Some(if message.len() <= MESSAGE_BYTES_MAX {
+        message
+    } else {
+        format!("{} {COMPARE_AGAIN}", index_problem(first))
+    })
+}
+
+fn index_problem(found: &IndexDifference) -> String {
+    format!(
+        "The instances have different non-unique indexes on {}. Queries can be slower on some \
+         instances, and DDL that names such an index can stop replication.",
+        found.object
+    )
+}
+
+fn index_difference(found: &IndexDifference, replicas: &Replicas) -> String {
+    let members = replicas.members.iter();
+    let differing = members.filter(|it| found.differing.contains(&it.uuid));
+    let names: Vec<_> = differing.map(|it| it.instance.as_str()).collect();
+    let action = match &found.remedy {
+        _ if found.primary != replicas.primary || names.is_empty() => COMPARE_AGAIN.to_owned(),
+        Some(remedy) if names.len() == replicas.members.len() + replicas.missing => format!(
+            "To correct this, run these statements on the primary, then compare the instances \
+             again: {remedy}"
+        ),
+        Some(_) | None => format!(
+            "To correct this, rebuild the replicas that differ from the primary: {}.",
+            names.join(", ")
+        ),
+    };
+    format!("{} {action}", index_problem(found))
 }

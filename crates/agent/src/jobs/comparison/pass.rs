@@ -125,6 +125,7 @@ impl Pass {
                     version: reading.version,
                     found_at_seconds: reading.now_seconds,
                     object: found.object.clone(),
+                    kind: found.kind(),
                     agreeing: found.agreeing.clone(),
                     cause: found
                         .table
@@ -156,6 +157,7 @@ impl Pass {
             tracing::warn!(replica = %difference.replica, object = difference.object, "a replica differs from the primary");
             ledger.record(difference, description.clone());
         }
+        ledger.record_indexes(self.comparer.report());
         self.checkpoint = self.comparer.checkpoint();
         if let Some(suspect) = self.target.suspect(ledger) {
             suspect

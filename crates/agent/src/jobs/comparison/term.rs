@@ -14,7 +14,7 @@ use crate::util::lock;
 pub(super) struct Term {
     pub(super) running: Arc<RunningMysqld>,
     pub(super) primary: Uuid,
-    epoch: u64,
+    pub(super) epoch: u64,
 }
 
 impl Term {

@@ -39,6 +39,7 @@ async fn add_key_and_delete_first(cluster: &Cluster) -> String {
     let difference = InstanceDifference {
         server: server.unwrap(),
         object: "table `shop`.`k`".to_owned(),
+        kind: wire::comparison::DifferenceKind::Rows,
         found_at: at,
         equal_at: None,
         cause: DifferenceCause::Statement { gtid, at },

@@ -253,3 +253,60 @@ async fn a_comparison_adds_no_statement_digests_for_its_tables() {
         assert_eq!(digests, ["SELECT `n` FROM `shop` . `invoices`"]);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_spare_index_is_a_warning_with_the_statement_that_corrects_it() {
+    let cluster = start_cluster(2).await;
+    let script = "SET sql_generate_invisible_primary_key=ON; CREATE TABLE p (id INT PRIMARY KEY); \
+         CREATE TABLE k (p INT, FOREIGN KEY (p) REFERENCES p (id)); \
+         ALTER TABLE k ADD UNIQUE KEY u (p)";
+    run(&cluster, 0, script).await;
+    assert_eq!(compare(&cluster, 0, 0).await.0.differences, []);
+    let warning = async || {
+        let mut warnings = cluster.state(0).await.warnings.into_iter();
+        warnings.find(|it| it.reason == "IndexesDiffer")
+    };
+    let message = warning().await.unwrap().message;
+
+    // The rows of the table are still compared.
+    run(
+        &cluster,
+        0,
+        "SET sql_log_bin=0; INSERT INTO k VALUES (NULL)",
+    )
+    .await;
+    compare(&cluster, 0, COMPARE_EXIT_DIFFERENT).await;
+    run(&cluster, 0, "SET sql_log_bin=0; DELETE FROM k").await;
+
+    let (_, remedy) = message.split_once("again: ").unwrap();
+    run(&cluster, 0, remedy.trim_end_matches(';')).await;
+    compare(&cluster, 0, 0).await;
+    assert_eq!(warning().await, None);
+
+    run(&cluster, 0, "SET sql_log_bin=0; ALTER TABLE k DROP KEY u").await;
+    compare(&cluster, 0, COMPARE_EXIT_DIFFERENT).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_former_primary_is_reported_until_the_instances_are_equal() {
+    let cluster = start_cluster(2).await;
+    let [old, new] = [cluster.uuid(0).await, cluster.uuid(1).await];
+    let primaries = async |primary: usize, code: u8| {
+        let (state, _) = compare(&cluster, primary, code).await;
+        state.proof.unwrap().primaries
+    };
+    run(&cluster, 0, "CREATE TABLE t (n INT PRIMARY KEY)").await;
+    assert_eq!(primaries(0, 0).await, [old].into());
+    let load = "SET sql_log_bin=0; INSERT INTO t VALUES (1)";
+    run(&cluster, 0, load).await;
+    switch_to(&cluster, 1).await;
+    cluster
+        .wait_for_comparison(1, "the proof", |it| it.proof.is_some())
+        .await;
+    assert_eq!(
+        primaries(1, COMPARE_EXIT_DIFFERENT).await,
+        [old, new].into()
+    );
+    run(&cluster, 1, load).await;
+    assert_eq!(primaries(1, 0).await, [new].into());
+}

@@ -22,6 +22,8 @@ fn work_waits_for_the_quota_and_stops_no_instance() {
             .unwrap();
     };
     cluster.app_sql("CREATE TABLE t (id INT PRIMARY KEY, v INT); INSERT INTO t VALUES (1, 1)");
+    // Only replicas that were proven equal can outvote another one.
+    cluster.run_plugin("compare --instances");
     let wait_for_value = |value: &str| {
         cluster.wait_for_rows(&cluster.pod_client("shop-2"), "SELECT v FROM t", value);
     };

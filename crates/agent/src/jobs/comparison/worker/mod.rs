@@ -25,6 +25,7 @@ use crate::state::Agent;
 use crate::util::schedule::sleep_aligned;
 use crate::util::{lock, now_seconds};
 
+const INDEX_WARNING: &str = "IndexesDiffer";
 /// Several tables take turns, so that a large one does not hold up the others.
 const PASSES_MAX: usize = 8;
 /// How long a full comparison waits for an unavailable replica before it continues without.
@@ -66,6 +67,7 @@ impl<'a> Worker<'a> {
         let saved = (ledger.clone(), Instant::now());
         let (executed, case) = term.read_server().await?;
         ledger.take_over(term.primary, &executed);
+        ledger.enter_epoch(term.epoch, term.primary);
         Ok(Self {
             agent,
             term,
@@ -104,6 +106,11 @@ impl<'a> Worker<'a> {
             self.save_and_publish(postponed).await;
         }
         self.connections = None;
+        self.agent.notices.set_warning(INDEX_WARNING, None);
+        // The proof would not name the next primary.
+        let mut state = self.ledger.state(None);
+        state.proof = None;
+        super::publish(self.agent, state);
         if !self.passes.is_empty() {
             tracing::info!("suspended the comparison of the instances");
         }
@@ -326,6 +333,7 @@ impl<'a> Worker<'a> {
             started_after: self.ledger.suspects.scanned.clone().unwrap_or_default(),
             is_requested,
             present,
+            primaries: [self.term.primary].into(),
             checkpoint: compare::Checkpoint::default(),
             progress: None,
         });
@@ -351,12 +359,16 @@ impl<'a> Worker<'a> {
             SAVE_INTERVAL
         };
         let is_due = self.ledger.state(None) != saved.state(None)
+            || self.ledger.indexes != saved.indexes
+            || (self.ledger.epoch != saved.epoch && self.ledger.proof.is_some())
             || (self.replicas.changed_at > *saved_at && self.ledger.last.is_some())
             || (saved_at.elapsed() >= interval && self.ledger != *saved);
         if is_due {
             self.save();
             peers::share(&self.agent.options, &self.replicas.members, &self.ledger).await;
         }
+        let warning = message::index_warning(&self.ledger, &self.replicas);
+        self.agent.notices.set_warning(INDEX_WARNING, warning);
         super::publish(self.agent, self.ledger.state(postponed));
     }
 

@@ -166,9 +166,13 @@ impl Worker<'_> {
     }
 
     async fn finish(&mut self, pass: &Pass) {
+        let run = self.ledger.run.clone();
         pass.finish(&mut self.ledger, now_seconds());
         if pass.target == Target::Everything {
             let report = pass.comparer.report();
+            if let Some(run) = run.filter(|_| self.replicas.missing == 0) {
+                self.ledger.conclude(run, report, &self.replicas.all());
+            }
             tracing::info!(
                 tables = report.tables_done,
                 rows = report.rows,

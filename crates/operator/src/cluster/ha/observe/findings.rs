@@ -2,8 +2,8 @@
 
 use gtid::GtidSet;
 use katazuke_core::Version;
-use katazuke_core::observed::{Difference, EqualServers, Findings, RowMismatch};
-use katazuke_core::record::{Evidence, LoggedCause};
+use katazuke_core::observed::{Difference, EqualServers, Findings, Proof, RowMismatch};
+use katazuke_core::record::{DifferenceKind, Evidence, LoggedCause};
 
 pub(super) fn convert_findings(state: &wire::AgentState) -> Findings {
     let comparison = state.comparison.as_deref();
@@ -17,6 +17,10 @@ pub(super) fn convert_findings(state: &wire::AgentState) -> Findings {
                 version: Version(it.started_at_version),
                 servers: it.equal.clone(),
             }),
+        proof: comparison.and_then(|it| it.proof.as_ref()).map(|it| Proof {
+            servers: it.servers.iter().copied().collect(),
+            primaries: it.primaries.iter().copied().collect(),
+        }),
         mismatch: convert_mismatch(&state.mysqld),
     }
 }
@@ -27,6 +31,10 @@ fn convert_difference(difference: &wire::comparison::Difference) -> Difference {
         version: Version(difference.version),
         evidence: Evidence {
             object: difference.object.clone(),
+            kind: match difference.kind {
+                wire::comparison::DifferenceKind::Rows => DifferenceKind::Rows,
+                wire::comparison::DifferenceKind::Object => DifferenceKind::Object,
+            },
             found_at_seconds: difference.found_at_seconds,
             primary: difference.primary,
             witnesses: difference.agreeing.clone(),
