@@ -8,7 +8,7 @@ use katazuke_core::replication::disruption::DisruptionBlocker::{
 };
 use katazuke_core::replication::disruption::{advise_budget, check_disruption};
 use katazuke_core::waits::WaitTimers;
-use katazuke_core::{Classified, Observed, Ordinal};
+use katazuke_core::{Classified, Observed, Ordinal, judge, notation, plan};
 
 const LAST: Ordinal = Ordinal(2);
 
@@ -145,4 +145,55 @@ fn one_lagging_replica_of_four_does_not_prolong_a_hold() {
     timers.update(&observed, 0);
     observed.waits = timers.elapsed(1000);
     assert_eq!(advise_budget(&Classified::new(&observed)), Release);
+}
+
+/// The status and the plan of three healthy instances with these additional keywords.
+fn outcome([primary, first, second]: [&str; 3]) -> (String, String) {
+    let replica = "executed=a:1-9 retrieved=a:1-10 reads from=a acks pos=2:500 role=replica";
+    let observed = scenario::parse_snapshot(&format!(
+        "record: v=7 e=2 primary=0/a k=1 ackers=1/b,2/c watermark=a:1-5\n\
+         shop-0: running=a executed=a:1-10 last-binlog=a:8-10 writes k=1 end=2:500 role=primary {primary}\n\
+         shop-1: running=b {replica} {first}\n\
+         shop-2: running=c {replica} {second}"
+    ))
+    .unwrap();
+    let judgement = judge(&observed);
+    let steps = notation::format_plan("shop", &plan(&observed, &judgement));
+    (judgement.why, steps)
+}
+
+#[test]
+fn replica_is_updated_if_another_is_about_as_current() {
+    for (change, action) in [("outdated", "delete-pod shop-2"), ("replace=needed", "prepare-volume shop-2")] {
+        for (other, own, expected) in [
+            ("lag=8", "lag=8", action),
+            ("lag=0", "lag=20", action),
+            ("lag=18", "lag=8", action),
+            ("lag=19", "lag=8", "wait"),
+            ("lag=8 relay-log-full", "lag=8", "wait"),
+            ("lag=8", "lag=8 donating", "wait"),
+        ] {
+            let (_, steps) = outcome([change, other, &format!("{own} {change}")]);
+            assert!(steps.starts_with(expected), "{other}, {own}: {steps}");
+        }
+    }
+}
+
+#[test]
+fn pause_is_offered_only_if_lag_alone_delays_the_primary() {
+    for (primary, replicas, is_offered) in [
+        ("outdated", "lag=8", true),
+        ("outdated", "lag=3", true),
+        ("replace=needed", "lag=8", true),
+        ("replace=needed", "lag=3", true),
+        ("", "lag=8", false),
+        ("outdated", "lag=1", false),
+        ("outdated", "lag=8 outdated", false),
+        ("outdated donating", "lag=8", false),
+        ("replace=needed pvc-deleting", "lag=8", false),
+    ] {
+        let (why, _) = outcome([primary, replicas, replicas]);
+        let command = "`kubectl -n db delete pod shop-0`";
+        assert_eq!(why.contains(command), is_offered, "{primary}: {why}");
+    }
 }

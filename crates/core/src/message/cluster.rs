@@ -172,6 +172,12 @@ impl Render for PendingChange {
                 "To accept that and restart it now, delete Pod {}.",
                 observed.name(*instance)
             ),
+            Self::SwitchoverByHand(primary) => format!(
+                "The primary is updated when a replica has caught up. To accept that writes pause \
+                 while a replica applies its backlog, run `kubectl -n {} delete pod {}`.",
+                observed.namespace,
+                observed.name(*primary)
+            ),
             Self::RestartAfterUnfence { instance, fenced } => format!(
                 "{} is running with an outdated spec and will be restarted after {} is \
                  unfenced.",

@@ -73,7 +73,7 @@ fn replacement_message(
     match blocker {
         None => format!(
             "The operator is replacing the PVCs to match spec.storage, with {left} of {} left. \
-             Each step waits until all replicas are healthy, unfenced and caught up.",
+             Each step waits until all replicas are healthy and unfenced.",
             observed.spec.replicas
         ),
         Some(ReplacementBlocker::TooSmall { required_gib: None }) => {

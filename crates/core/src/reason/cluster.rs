@@ -51,6 +51,7 @@ pub enum PendingChange {
     Restart(Ordinal),
     RestartWaits(Ordinal),
     RestartByHand(Ordinal),
+    SwitchoverByHand(Ordinal),
     RestartAfterUnfence { instance: Ordinal, fenced: Ordinal },
     PodRecreation(Ordinal),
     RequiredAcks { desired: u32, ackers: usize },

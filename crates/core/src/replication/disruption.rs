@@ -18,6 +18,9 @@ use crate::requests::manual_fence;
 /// agent may delay a report of progress.
 pub const BEHIND_SECONDS: u64 = 5;
 
+/// How much lag the restart or rebuild of a replica may add to a failover during its absence.
+const ADDED_LAG_SECONDS_MAX: u64 = 10;
+
 /// How long the replicas must keep up before a hold ends, so that a batch job does not make the
 /// budget flap.
 pub const CALM_MILLISECONDS: u64 = 15_000;
@@ -31,6 +34,39 @@ const LOST_NODE_MILLISECONDS: u64 = 60_000;
 pub fn check_disruption(
     observed: &Classified<'_>,
     ordinal: Ordinal,
+) -> Result<(), DisruptionBlocker> {
+    check_with(observed, ordinal, |other| !is_behind(observed, other))
+}
+
+/// Like [`check_disruption`], for applying a new spec, which may be the cure for lag. A replica may
+/// stop if another is about as current. Commits wait only for that replica's receiver.
+pub(crate) fn check_update(
+    observed: &Classified<'_>,
+    ordinal: Ordinal,
+) -> Result<(), DisruptionBlocker> {
+    if observed.record.primary_ordinal() == Some(ordinal) {
+        return check_disruption(observed, ordinal);
+    }
+    let lag = |it: Ordinal| observed.server(it)?.replication.as_ref()?.lag_seconds;
+    let limit = lag(ordinal).unwrap_or(0).saturating_add(ADDED_LAG_SECONDS_MAX);
+    check_with(observed, ordinal, |other| {
+        let is_close = lag(other).is_some_and(|seconds| seconds <= limit);
+        !is_behind(observed, other) || (is_close && !has_receive_backlog(observed, other))
+    })
+}
+
+/// Like [`check_disruption`], however far the appliers are behind.
+pub(crate) fn check_ignoring_lag(
+    observed: &Classified<'_>,
+    ordinal: Ordinal,
+) -> Result<(), DisruptionBlocker> {
+    check_with(observed, ordinal, |_| true)
+}
+
+fn check_with(
+    observed: &Classified<'_>,
+    ordinal: Ordinal,
+    is_current_enough: impl Fn(Ordinal) -> bool,
 ) -> Result<(), DisruptionBlocker> {
     if is_receiving_copy(observed, ordinal) {
         return Err(DisruptionBlocker::CopyRecipient(ordinal));
@@ -51,7 +87,7 @@ pub fn check_disruption(
     if !late.is_empty() && prompt.len() < needed {
         return Err(DisruptionBlocker::ReceiveBacklog(late));
     }
-    if !others.is_empty() && others.iter().all(|it| is_behind(observed, *it)) {
+    if !others.is_empty() && !others.iter().copied().any(is_current_enough) {
         return Err(DisruptionBlocker::ApplyBacklog(others));
     }
     if is_primary && !others.is_empty() && others.iter().all(|it| is_marked(observed, *it)) {

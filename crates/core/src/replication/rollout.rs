@@ -3,7 +3,7 @@
 use crate::observed::{Observed, Pod};
 use crate::record::Ordinal;
 use crate::replication::classified::Classified;
-use crate::replication::disruption::{DisruptionBlocker, check_disruption};
+use crate::replication::disruption::{DisruptionBlocker, check_disruption, check_update, is_behind};
 use crate::replication::replica_state::ReplicaState;
 use crate::requests::manual_fence;
 use crate::storage::terminating_pvc;
@@ -71,8 +71,12 @@ pub(crate) fn next_restart(
         });
     let primary = observed.record.primary_ordinal();
     staying
-        .map(|ordinal| (ordinal, check_disruption(observed, ordinal)))
-        .min_by_key(|(ordinal, check)| (Some(*ordinal) == primary, check.is_err()))
+        .map(|ordinal| (ordinal, check_update(observed, ordinal)))
+        .min_by_key(|(ordinal, check)| {
+            let is_current = !is_behind(observed, *ordinal);
+            // Of the replicas that may restart, one that is behind is missed least.
+            (Some(*ordinal) == primary, check.is_err(), check.is_ok() && is_current)
+        })
 }
 
 /// Whether only the primary is outdated, and the replicas are ready for its switchover.

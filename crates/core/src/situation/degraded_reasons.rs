@@ -19,7 +19,7 @@ use crate::replication::rollout::next_restart;
 use crate::replication::semisync::{
     active_ackers, desired_acks, min_ackers_to_raise_acks, misses_heartbeats,
 };
-use crate::replication::switchover::switchover_blocker;
+use crate::replication::switchover::{switchover_blocker, update_waits_for_lag};
 use crate::requests::manual_fence;
 use crate::situation::lost_node;
 use crate::situation::scale_down::surplus_instance_reason;
@@ -31,6 +31,14 @@ use crate::waits::is_persistently_lagging;
 /// Returns the reasons for the most important deviation from the spec. `None` means Healthy.
 pub(crate) fn first_degraded_reason(observed: &Classified<'_>) -> Option<Vec<Reason>> {
     let primary = observed.record.primary_ordinal()?;
+    let mut reasons = first_deviation(observed, primary)?;
+    if update_waits_for_lag(observed, primary) {
+        reasons.push(PendingChange::SwitchoverByHand(primary).into());
+    }
+    Some(reasons)
+}
+
+fn first_deviation(observed: &Classified<'_>, primary: Ordinal) -> Option<Vec<Reason>> {
     crate::replication::primary_health::unverified_adoption_reason(observed)
         .map(single)
         .or_else(|| crate::replication::routing::misrouting_reason(observed).map(single))

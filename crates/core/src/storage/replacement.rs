@@ -6,10 +6,11 @@ use crate::observed::{ClientAccess, Observed, Pvc};
 use crate::reason::{ReplacementBlocker, StorageReason};
 use crate::record::Ordinal;
 use crate::replication::classified::Classified;
-use crate::replication::disruption::{DisruptionBlocker, check_disruption};
+use crate::replication::disruption::{DisruptionBlocker, check_ignoring_lag, check_update};
 use crate::replication::replica_state::ReplicaState;
 use crate::replication::rollout::outdated_pods;
 use crate::replication::semisync::desired_acks;
+use crate::waits::is_persistently_lagging;
 
 /// With fewer instances, no replica can acknowledge during a rebuild.
 pub(crate) const INSTANCES_MIN: u32 = 3;
@@ -54,7 +55,7 @@ fn blocker(observed: &Observed) -> Option<ReplacementBlocker> {
     (observed.spec.replicas < INSTANCES_MIN).then_some(ReplacementBlocker::TooFewInstances)
 }
 
-/// Whether the cluster can spare one replica. Scaling and rolling updates finish first.
+/// Whether the cluster can spare one replica, lag aside. Scaling and rolling updates finish first.
 fn is_cluster_steady(observed: &Classified<'_>) -> bool {
     let replicas = observed.spec.replicas;
     blocker(observed).is_none()
@@ -66,40 +67,65 @@ fn is_cluster_steady(observed: &Classified<'_>) -> bool {
         && observed.manual_fences.requested.is_empty()
         && crate::differences::marks(observed).next().is_none()
         && outdated_pods(observed).next().is_none()
-        && disruption_blocker(observed).is_none()
+        && cluster_blocker(observed).is_none()
+}
+
+fn replaceable_replicas(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Pvc)> {
+    // Replacing a terminating PVC would delete its data, which needs an approval.
+    outdated_pvcs(observed).filter(move |(ordinal, pvc)| {
+        observed.record.primary_ordinal() != Some(*ordinal)
+            && pvc.generation == observed.record.generation(*ordinal)
+            && !pvc.deleting
+            && !observed.is_fence_requested(*ordinal)
+    })
+}
+
+/// Brief lag does not change the order, because that would discard a prepared PVC.
+fn first_in_line(observed: &Observed) -> Option<Ordinal> {
+    replaceable_replicas(observed)
+        .map(|(ordinal, _)| ordinal)
+        .min_by_key(|ordinal| !is_persistently_lagging(observed, *ordinal))
 }
 
 /// The replica to rebuild now. One whose new PVC never worked does not wait for the cluster to be
 /// healthy, so that correcting the spec is enough.
 pub(crate) fn next_replica(observed: &Classified<'_>) -> Option<Ordinal> {
-    // Replacing a terminating PVC would delete its data, which needs an approval.
-    let mut candidates = outdated_pvcs(observed).filter(|(ordinal, pvc)| {
-        observed.record.primary_ordinal() != Some(*ordinal)
-            && pvc.generation == observed.record.generation(*ordinal)
-            && !pvc.deleting
-            && !observed.is_fence_requested(*ordinal)
-    });
     let is_stuck = |ordinal: Ordinal, pvc: &Pvc| {
         !pvc.served
             && pvc.replacement == Replacement::Needed
             && matches!(observed.replica_state(ordinal), ReplicaState::PodTrouble(_))
     };
-    candidates
-        .find(|(ordinal, pvc)| is_stuck(*ordinal, pvc) || is_cluster_steady(observed))
+    let due = first_in_line(observed)
+        .filter(|it| is_cluster_steady(observed) && check_update(observed, *it).is_ok());
+    replaceable_replicas(observed)
+        .find(|(ordinal, pvc)| is_stuck(*ordinal, pvc) || due == Some(*ordinal))
         .map(|(ordinal, _)| ordinal)
 }
 
-/// Whether only the primary's PVC is left, and the replicas are ready to take over.
-pub(crate) fn needs_switchover(observed: &Classified<'_>) -> bool {
+/// Whether only the primary's PVC is left, and at most lag delays its switchover.
+pub(crate) fn is_primary_next(observed: &Classified<'_>) -> bool {
     let mut left = outdated_pvcs(observed).map(|(ordinal, _)| ordinal);
     let only = left.next().filter(|_| left.next().is_none());
     only.is_some() && only == observed.record.primary_ordinal() && is_cluster_steady(observed)
 }
 
+/// Whether only the primary's PVC is left, and the replicas are ready to take over.
+pub(crate) fn needs_switchover(observed: &Classified<'_>) -> bool {
+    is_primary_next(observed) && disruption_blocker(observed).is_none()
+}
+
 /// A rebuild can take hours, so it starts only when the cluster could spare any instance.
-pub(crate) fn disruption_blocker(observed: &Classified<'_>) -> Option<DisruptionBlocker> {
+fn cluster_blocker(observed: &Classified<'_>) -> Option<DisruptionBlocker> {
     let mut instances = observed.instances.keys();
-    instances.find_map(|ordinal| check_disruption(observed, *ordinal).err())
+    instances.find_map(|ordinal| check_ignoring_lag(observed, *ordinal).err())
+}
+
+/// What the next step waits for. Lag counts only for the instance that this step stops.
+pub(crate) fn disruption_blocker(observed: &Classified<'_>) -> Option<DisruptionBlocker> {
+    cluster_blocker(observed).or_else(|| {
+        let next = first_in_line(observed).or_else(|| observed.record.primary_ordinal())?;
+        check_update(observed, next).err()
+    })
 }
 
 /// Reports the progress, or why the replacement is refused.

@@ -46,6 +46,7 @@ mod shards;
 mod slow_api;
 mod sql_objects;
 mod stale_cache;
+mod steady_lag;
 mod storms;
 mod terminating_pvcs;
 mod upgrade_hold;

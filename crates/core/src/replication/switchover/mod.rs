@@ -8,10 +8,11 @@ pub(crate) use target::{is_urgent, select_target};
 
 use crate::differences::{is_marked, primary_mark};
 use crate::observed::{Observed, Seen};
-use crate::reason::{SwitchoverBlocker, SwitchoverReason, SwitchoverTrigger};
+use crate::reason::{CandidateDefect, SwitchoverBlocker, SwitchoverReason, SwitchoverTrigger};
 use crate::record::{Member, Ordinal};
 use crate::replication::classified::Classified;
-use crate::replication::rollout::primary_is_last_outdated;
+use crate::replication::disruption::check_ignoring_lag;
+use crate::replication::rollout::{next_restart, primary_is_last_outdated};
 use crate::requests::manual_fence;
 use crate::requests::switchover_request;
 use crate::storage::disk_space::DiskSpace;
@@ -138,6 +139,25 @@ pub(crate) fn lacks_target(observed: &Classified<'_>) -> bool {
             Err(SwitchoverBlocker::NoCandidate(_))
         )
     })
+}
+
+/// Whether only lag delays the switchover of a rollout or a volume replacement. Deleting the
+/// primary's Pod then forces it, and costs only a longer pause of writes.
+pub(crate) fn update_waits_for_lag(observed: &Classified<'_>, primary: Ordinal) -> bool {
+    let is_next = next_restart(observed).is_some_and(|(next, _)| next == primary)
+        || replacement::is_primary_next(observed);
+    // A terminating PVC would be deleted with the Pod.
+    let pvc = observed.instances.get(&primary).and_then(|it| it.pvc.present());
+    let keeps_pvc = pvc.is_some_and(|pvc| !pvc.deleting);
+    if !is_next || !keeps_pvc || check_ignoring_lag(observed, primary).is_err() {
+        return false;
+    }
+    let pending = PendingSwitchover::automatic(observed, POD_DELETION);
+    let Err(SwitchoverBlocker::NoCandidate(defects)) = select_target(observed, &pending) else {
+        return false;
+    };
+    // Lag is checked last, so such a member has no other defect.
+    defects.iter().any(|(_, it)| matches!(it, CandidateDefect::Lagging { .. }))
 }
 
 /// Whether the ID belongs to the user's current request.
