@@ -1,4 +1,4 @@
-//! Checks what the PodDisruptionBudget allows, in single snapshots and over time.
+//! Checks what the PodDisruptionBudget allows, when updates proceed, and which replica takes over.
 
 #![expect(clippy::unwrap_used, reason = "a failed setup fails the test")]
 
@@ -195,5 +195,38 @@ fn pause_is_offered_only_if_lag_alone_delays_the_primary() {
         let (why, _) = outcome([primary, replicas, replicas]);
         let command = "`kubectl -n db delete pod shop-0`";
         assert_eq!(why.contains(command), is_offered, "{primary}: {why}");
+    }
+}
+
+#[test]
+fn switchover_prefers_binary_logs_unless_that_takes_long() {
+    for (with_logs, target) in [("lag=1", 2), ("lag=4", 1), ("lag=0 patch=5", 1)] {
+        let (_, steps) = outcome(["terminating", "lag=0 purged=a:1-9", with_logs]);
+        let transition = format!("transition=switchover/demoting/8/0/{target}");
+        assert!(steps.contains(&transition), "{with_logs}: {steps}");
+    }
+}
+
+#[test]
+fn failover_prefers_binary_logs_only_in_a_tie() {
+    let (clone, other) = ("primary=1/b", "primary=2/c");
+    for (with_logs, expected) in [
+        ("executed=a:1-2000", other),
+        ("executed=a:1-1999 retrieved=a:1-2000 lag=1", "order shop-2 CatchUp"),
+        ("executed=a:1-1999 retrieved=a:1-2000 lag=2", clone),
+        ("executed=a:1-999 retrieved=a:1-2000 lag=1", clone),
+        ("executed=a:1-1999", clone),
+        ("executed=a:1-2000 patch=5", clone),
+        ("executed=a:1-2000 filtered=Replicate_Ignore_DB=shop", clone),
+    ] {
+        let observed = scenario::parse_snapshot(&format!(
+            "record: v=8 e=2 primary=0/a k=1 ackers=1/b,2/c watermark=a:1-5 transition=failover/fencing/8/0/-\n\
+             shop-0: silent=60s\n\
+             shop-1: running=b reads from=a receiver=no executed=a:1-2000 purged=a:1-2000\n\
+             shop-2: running=c reads from=a receiver=no purged=a:1-3 {with_logs}"
+        ))
+        .unwrap();
+        let steps = notation::format_plan("shop", &plan(&observed, &judge(&observed)));
+        assert!(steps.contains(expected), "{with_logs}: {steps}");
     }
 }

@@ -179,6 +179,9 @@ pub struct ServerState {
     pub version: String,
     /// @@gtid_executed.
     pub executed: GtidSet,
+    /// @@gtid_purged. Empty if the agent does not report it.
+    #[serde(default, skip_serializing_if = "GtidSet::is_empty")]
+    pub purged: GtidSet,
     /// True once SET super_read_only=1 has returned, or if it was set at startup. Reading the
     /// variable is not sufficient (fact 9).
     pub read_only: bool,

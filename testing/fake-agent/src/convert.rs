@@ -215,6 +215,7 @@ fn server(agent: &Agent, server: &Server, cluster: &str) -> wire::ServerState {
         executed: server.executed.clone(),
         read_only: matches!(server.access, ClientAccess::Closed | ClientAccess::Reads),
         offline: matches!(server.access, ClientAccess::Closed | ClientAccess::Opening),
+        purged: server.purged.clone(),
         binlog_end: position(&server.binlog_end),
         last_binlog_gtids: server.last_binlog.clone(),
         semi_sync: wire::SemiSyncSource {

@@ -33,6 +33,7 @@ pub(crate) fn parse_server(
         version: (9, 7, tokens.number("patch", 4)?),
         last_binlog: tokens.gtids("last-binlog")?,
         executed,
+        purged: tokens.gtids("purged")?,
         binlog_end: parse_position(tokens.get("end"))?,
         access,
         semi_sync: (k > 0).then_some(k),

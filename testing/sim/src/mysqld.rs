@@ -385,6 +385,7 @@ pub(crate) fn query_variables(server: &Server, data: &DataDir, as_of: Version) -
         version: (9, 7, 4),
         executed: server.executed(data),
         last_binlog: GtidSet::new(),
+        purged: data.unsendable(),
         binlog_end: BinlogCoordinates::default(),
         access: server.access(),
         semi_sync: server.k,

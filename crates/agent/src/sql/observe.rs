@@ -21,6 +21,7 @@ use crate::volume::live_binlog::LiveBinlog;
 
 const VARIABLES_QUERY: &str = "SELECT @@global.server_uuid AS server_uuid, @@global.version AS version, \
      @@global.gtid_executed AS gtid_executed, @@global.offline_mode AS offline_mode, \
+     @@global.gtid_purged AS gtid_purged, \
      @@global.super_read_only AS super_read_only, @@global.read_only AS read_only, \
      @@global.rpl_semi_sync_source_enabled AS source_enabled, \
      @@global.rpl_semi_sync_source_wait_for_replica_count AS k, \
@@ -206,6 +207,7 @@ pub(crate) async fn observe(
         version: variables.required_column("version")?,
         no_op_gtids: lock(binlog).no_op_gtids(uuid).intersect(&executed),
         executed,
+        purged: variables.parse_column("gtid_purged")?,
         read_only: variables.bool_column("super_read_only")?,
         offline: variables.bool_column("offline_mode")?,
         binlog_end,

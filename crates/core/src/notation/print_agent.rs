@@ -20,6 +20,7 @@ pub(super) fn write_server(
 ) {
     line.value("running", format_uuid(server.uuid));
     line.gtids("executed", &server.executed);
+    line.gtids("purged", &server.purged);
     line.gtids("last-binlog", &server.last_binlog);
     match server.access {
         ClientAccess::Closed => {}

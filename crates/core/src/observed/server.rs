@@ -18,6 +18,8 @@ pub struct Server {
     /// @@version, as numbers.
     pub version: (u16, u16, u16),
     pub executed: GtidSet,
+    /// The executed GTIDs that are in no binlog, as after a clone. Empty for an older agent.
+    pub purged: GtidSet,
     /// The GTIDs of the last binlog file, including waiting commits.
     pub last_binlog: GtidSet,
     pub binlog_end: BinlogCoordinates,

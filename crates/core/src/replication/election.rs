@@ -3,15 +3,19 @@
 
 use gtid::GtidSet;
 
-use crate::observed::Observed;
+use crate::observed::{Observed, Server};
 use crate::reason::PromotionBlocker;
 use crate::record::Ordinal;
+use crate::replication::disruption::is_behind;
 use crate::replication::no_op_gtids::{required_gtids, shared_gtids};
 use crate::replication::semisync::{Fenced, FencedMember};
 
 /// A backlog that is applied in about a second, which costs less downtime than a second change of
 /// primary.
 const SMALL_BACKLOG_MAX: u128 = 1_000;
+
+/// Lag grows while a transaction is applied, so this also limits the wait for a single large one.
+const SMALL_LAG_SECONDS_MAX: u64 = 1;
 
 /// The result of an election.
 #[derive(Debug, Clone, PartialEq)]
@@ -87,9 +91,38 @@ pub(crate) fn rank(observed: &Observed, ordinal: Ordinal, backlog: u128) -> impl
         backlog > SMALL_BACKLOG_MAX,
         // A manually fenced primary would need another switchover.
         observed.is_fence_requested(ordinal),
+        std::cmp::Reverse(binlog_advantage(observed, ordinal)),
         backlog,
         ordinal,
     )
+}
+
+/// How many more transactions this member could send to a binlog reader than the member that has
+/// purged the most. Zero if writes would have to wait long for this member.
+///
+/// An older agent reports nothing as purged. That favors the right member, because a rebuild
+/// creates a Pod with the current agent.
+pub(crate) fn binlog_advantage(observed: &Observed, ordinal: Ordinal) -> u128 {
+    let is_prompt = |server: &&Server| is_nearly_applied(server) && !is_behind(observed, ordinal);
+    let Some(server) = observed.server(ordinal).filter(is_prompt) else {
+        return 0;
+    };
+    let members = observed.record.ackers.iter();
+    members
+        .filter_map(|member| observed.server(member.ordinal))
+        .map(|other| other.purged.count().saturating_sub(server.purged.count()))
+        .max()
+        .unwrap_or(0)
+}
+
+fn is_nearly_applied(server: &Server) -> bool {
+    let backlog = server.received().subtract(&server.executed).count();
+    let keeps_up = server.replication.as_ref().is_some_and(|it| {
+        it.applier
+            && it.applier_lock_wait.is_none()
+            && it.lag_seconds.is_some_and(|lag| lag <= SMALL_LAG_SECONDS_MAX)
+    });
+    backlog == 0 || (backlog <= SMALL_BACKLOG_MAX && keeps_up)
 }
 
 /// The largest received set; `None` if there are no members or their sets have diverged.

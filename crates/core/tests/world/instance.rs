@@ -94,6 +94,7 @@ pub(super) fn start_mysqld(agent: &mut Agent) {
         version: (9, 7, 4),
         executed: data.binlog.clone(),
         last_binlog: GtidSet::new(),
+        purged: GtidSet::new(),
         binlog_end: BinlogCoordinates {
             file: 2,
             offset: 200,

@@ -168,6 +168,7 @@ impl ModelState {
             version: (9, 7, 4),
             executed: self.gtids(server.executed()),
             last_binlog: self.gtids(server.log),
+            purged: gtid::GtidSet::new(),
             binlog_end: binlog_position(server.position_after(server.log)),
             access: server.access,
             semi_sync: (server.k > 0).then_some(server.k),

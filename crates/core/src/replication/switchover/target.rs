@@ -6,6 +6,7 @@ use crate::reason::{CandidateDefect, SwitchoverBlocker};
 use crate::record::Ordinal;
 use crate::replication::classified::Classified;
 use crate::replication::disruption::{has_receive_backlog, is_behind};
+use crate::replication::election::binlog_advantage;
 use crate::replication::primary_health::check_failover_possible;
 use crate::replication::semisync::{attached_ackers, is_attached};
 use crate::replication::unlogged_gtids::missing_unlogged_gtids;
@@ -37,8 +38,8 @@ pub(crate) fn select_target(
         }
     }
     // Prefer the lowest MySQL version (a source must not be newer than its replicas), then no
-    // pending fence or restart, then a warm buffer pool, then the most applied transactions (the
-    // shortest write downtime).
+    // pending fence or restart, then a warm buffer pool, then the longest binlog history, then the
+    // most applied transactions (the shortest write downtime).
     eligible.sort_by_key(|ordinal| {
         let server = observed.server(*ordinal);
         let applied = server.map(|server| std::cmp::Reverse(server.executed.count()));
@@ -54,6 +55,7 @@ pub(crate) fn select_target(
             server.map(|server| server.version),
             leaves,
             std::cmp::Reverse(warmup),
+            std::cmp::Reverse(binlog_advantage(observed, *ordinal)),
             applied,
         )
     });

@@ -168,6 +168,7 @@ fn convert_server(cluster: &str, server: &wire::ServerState) -> Server {
         version: parse_mysql_version(&server.version),
         executed: server.executed.clone(),
         last_binlog: server.last_binlog_gtids.clone(),
+        purged: server.purged.clone(),
         binlog_end: convert_binlog_position(&server.binlog_end),
         access: match (server.read_only, server.offline) {
             (true, true) => ClientAccess::Closed,
