@@ -145,7 +145,7 @@ async fn record_workload(
         endpoint: endpoint.clone(),
         tables: location.tables(),
         clients: options.clients,
-        pause: Duration::from_secs(1) * options.clients / options.rate,
+        pause: watch::channel(Duration::from_secs(1) * options.clients / options.rate).1,
         probe_interval: PROBE_INTERVAL,
         max_concurrent_probes: MAX_CONCURRENT_PROBES,
         // A timestamp avoids reusing the IDs of an earlier run.

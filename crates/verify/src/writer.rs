@@ -24,8 +24,8 @@ pub struct WorkloadConfig {
     pub tables: WorkloadTables,
     /// The number of clients, excluding the probe. Each writes sequentially.
     pub clients: u32,
-    /// The pause between a client's writes.
-    pub pause: Duration,
+    /// The pause between a client's writes. It can change during the run.
+    pub pause: watch::Receiver<Duration>,
     pub probe_interval: Duration,
     pub max_concurrent_probes: usize,
     pub first_id: u64,
@@ -89,7 +89,8 @@ async fn run_client(shared: Arc<WorkloadState>, client: u32, stopped: watch::Rec
             Ok(connected) => {
                 turn = turn.wrapping_add(1);
                 session = shared.insert_or_append(client, turn, connected).await;
-                tokio::time::sleep(shared.config.pause).await;
+                let pause = *shared.config.pause.borrow();
+                tokio::time::sleep(pause).await;
             }
             Err(_) => tokio::time::sleep(RECONNECT_INTERVAL).await,
         }

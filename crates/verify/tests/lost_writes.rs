@@ -153,7 +153,7 @@ async fn recreates_and_drops_tables() {
             endpoint: endpoint.clone(),
             tables: location.tables(),
             clients: 1,
-            pause: Duration::ZERO,
+            pause: watch::channel(Duration::ZERO).1,
             probe_interval: Duration::from_millis(50),
             max_concurrent_probes: 5,
             first_id: 1,

@@ -76,7 +76,7 @@ impl WorkloadDatabase for MySqlDatabase {
             endpoint: target.primary_endpoint(),
             tables: target.table_location().tables(),
             clients: CLIENTS,
-            pause: WRITE_INTERVAL,
+            pause: watch::channel(WRITE_INTERVAL).1,
             probe_interval: PROBE_INTERVAL,
             max_concurrent_probes: MAX_CONCURRENT_PROBES,
             // Time-based IDs do not collide with those of earlier runs.

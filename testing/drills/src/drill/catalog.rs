@@ -25,25 +25,6 @@ impl ClusterSetup {
     }
 }
 
-/// How fast the clients of a drill write.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum WriteRate {
-    /// Keeps commits in flight at the fault, which is what reveals a lost write.
-    Fast,
-    /// Only for rolling updates. They wait without a time limit for each restarted replica to catch
-    /// up, which needs spare capacity on a small machine.
-    Slow,
-}
-
-impl WriteRate {
-    pub(super) fn pause_milliseconds(self) -> u64 {
-        match self {
-            Self::Fast => 10,
-            Self::Slow => 80,
-        }
-    }
-}
-
 /// When a drill is selected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DrillSchedule {
@@ -66,7 +47,6 @@ pub struct Drill {
     pub setup: ClusterSetup,
     /// When it is run.
     pub often: DrillSchedule,
-    pub(super) write_rate: WriteRate,
     pub(super) script: Script,
 }
 
@@ -82,7 +62,6 @@ const fn drill(number: u16, name: &'static str, often: DrillSchedule, script: Sc
         name,
         setup: ClusterSetup::Three,
         often,
-        write_rate: WriteRate::Fast,
         script,
     }
 }
@@ -90,13 +69,6 @@ const fn drill(number: u16, name: &'static str, often: DrillSchedule, script: Sc
 const fn fsynced(of: Drill) -> Drill {
     Drill {
         setup: ClusterSetup::ThreeFsynced,
-        ..of
-    }
-}
-
-const fn with_slow_writer(of: Drill) -> Drill {
-    Drill {
-        write_rate: WriteRate::Slow,
         ..of
     }
 }
@@ -154,12 +126,12 @@ const ALL: &[Drill] = &[
     drill(33, "ReplicaErrantWrite", N, replicas::errant_write),
     drill(34, "CloneDonorDies", N, replicas::donor_dies),
     drill(35, "CloneRecipientKilled", N, replicas::recipient_dies),
-    with_slow_writer(drill(
+    drill(
         37,
         "RestartEveryServerRolling",
         A,
         cluster_wide::rolling_restart,
-    )),
+    ),
     drill(38, "RestartEveryServerAtOnce", N, cluster_wide::all_killed),
     drill(39, "AllNodesPowerLoss", A, cluster_wide::all_power_loss),
     drill(
@@ -189,12 +161,12 @@ const ALL: &[Drill] = &[
     drill(60, "SuperReadOnlyTamper", N, tampering::super_read_only),
     drill(61, "SemiSyncTurnedOff", N, tampering::semi_sync_off),
     drill(62, "SettingsDrift", N, tampering::settings_drift),
-    with_slow_writer(drill(
+    drill(
         65,
         "RollOutAndFailover",
         N,
         cluster_wide::rolling_restart_and_failover,
-    )),
+    ),
     drill(66, "BadMyCnf", N, cluster_wide::bad_config),
     fsynced(drill(
         123,

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::DrillError;
-use super::catalog::WriteRate;
 use super::context::DrillContext;
 use super::expected_signals::ExpectedSignals;
 use super::recorder::{
@@ -226,7 +225,6 @@ fn verify_idle(context: &mut DrillContext<'_>, table: &str) -> Result<(), DrillE
         context.harness,
         &format!("{table}_idle"),
         1,
-        WriteRate::Fast,
     )?;
     context.wait_for_writes()?;
     // What a change of health still has to write (status, labels of claims).

@@ -5,7 +5,7 @@
 use std::time::{Duration, Instant};
 
 use super::DrillError;
-use super::catalog::{ClusterSetup, WriteRate};
+use super::catalog::ClusterSetup;
 use super::context::DrillContext;
 use super::oracle::DrillMeasurement;
 use super::run::{DrillRunner, RunSpec, run_and_verify};
@@ -205,7 +205,7 @@ pub(super) fn run_seed(
     };
     terminal.log(&format!("seed {seed}"));
     let context =
-        hall.prepare_context(ClusterSetup::Three, WriteRate::Fast, &plot.table, terminal)?;
+        hall.prepare_context(ClusterSetup::Three, &plot.table, terminal)?;
     let mut rng = fastrand::Rng::with_seed(seed);
     let mut completed = Vec::new();
     let result = run_and_verify(context, &plot, |context, logs| {

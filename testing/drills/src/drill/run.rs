@@ -8,7 +8,7 @@ use kube::api::DeleteParams;
 use serde_json::{Value, json};
 
 use super::DrillError;
-use super::catalog::{ClusterSetup, Drill, WriteRate};
+use super::catalog::{ClusterSetup, Drill};
 use super::context::{DrillContext, HEALTHY_SECONDS_MAX};
 use super::expected_signals::{self, ExpectedSignals};
 use super::oracle::{self, DrillMeasurement, DrillObservers};
@@ -25,6 +25,8 @@ use testbed::image::{BuildProfile, MYSQL};
 use testbed::terminal::Terminal;
 use testbed::workload::{RunArguments, Writer};
 
+/// Keeps commits in flight at the fault, which is what reveals a lost write.
+pub(super) const WRITER_PAUSE_MILLISECONDS: u64 = 10;
 /// The writer's maximum run time.
 const WRITER_SECONDS_MAX: u64 = 1800;
 
@@ -106,7 +108,7 @@ impl<'a> DrillRunner<'a> {
             table: format!("drill_{}_{}", drill.number, self.runs),
             expected_signals: expected_signals::for_drill(drill.number),
         };
-        let context = self.prepare_context(drill.setup, drill.write_rate, &plot.table, terminal)?;
+        let context = self.prepare_context(drill.setup, &plot.table, terminal)?;
         run_and_verify(context, &plot, |context, _| (drill.script)(context))
     }
 
@@ -119,7 +121,6 @@ impl<'a> DrillRunner<'a> {
     pub(super) fn prepare_context<'b>(
         &mut self,
         setup: ClusterSetup,
-        write_rate: WriteRate,
         table: &str,
         terminal: &'b mut Terminal,
     ) -> Result<DrillContext<'b>, DrillError>
@@ -132,7 +133,7 @@ impl<'a> DrillRunner<'a> {
             self.recreate_cluster(&name, setup, terminal)?;
         }
         let first = wait_until_healthy(self.harness, &name, terminal)?;
-        let writer = start_writer(self.harness, table, 4, write_rate)?;
+        let writer = start_writer(self.harness, table, 4)?;
         let mut context = DrillContext::new(
             self.harness,
             name,
@@ -246,13 +247,12 @@ pub(super) fn start_writer(
     harness: &TestHarness,
     table: &str,
     clients: u32,
-    write_rate: WriteRate,
 ) -> Result<Writer, DrillError> {
     let arguments = RunArguments {
         target: harness.primary_target(&drill_cluster_name(), table)?,
         record: history_path(table),
         clients,
-        pause_milliseconds: write_rate.pause_milliseconds(),
+        pause_milliseconds: WRITER_PAUSE_MILLISECONDS,
         seconds_max: WRITER_SECONDS_MAX,
         is_patient: false,
     };

@@ -3,7 +3,7 @@
 
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{Read, Seek, SeekFrom};
+use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -111,6 +111,17 @@ impl Writer {
             record: record.clone(),
             log,
             history: WriteHistory::default(),
+        })
+    }
+
+    /// Changes the pause of each client between two writes.
+    pub fn set_pause(&mut self, milliseconds: u64) -> Result<(), WorkloadError> {
+        let Some(input) = &mut self.child.stdin else {
+            return Ok(());
+        };
+        writeln!(input, "{milliseconds}").map_err(|source| WorkloadError::File {
+            path: self.log.clone(),
+            source,
         })
     }
 

@@ -41,11 +41,12 @@ pub async fn run(arguments: &RunArguments) -> Result<(), WorkloadError> {
     let (sender, attempts) = mpsc::unbounded_channel();
     let path = record.clone();
     let keeping = tokio::task::spawn_blocking(move || record_history(Some(&path), None, attempts));
+    let (set_pause, pause) = watch::channel(Duration::from_millis(*pause_milliseconds));
     let work = WorkloadConfig {
         endpoint,
         tables,
         clients: *clients,
-        pause: Duration::from_millis(*pause_milliseconds),
+        pause,
         probe_interval: PROBE_INTERVAL,
         max_concurrent_probes: if *is_patient {
             1
@@ -57,7 +58,7 @@ pub async fn run(arguments: &RunArguments) -> Result<(), WorkloadError> {
     };
     let (stop, stopped) = watch::channel(false);
     let ending = async {
-        wait_for_stdin_eof(Duration::from_secs(*seconds_max)).await;
+        follow_stdin(set_pause, Duration::from_secs(*seconds_max)).await;
         let _ = stop.send(true);
     };
     tokio::join!(run_write_workload(work, sender, stopped), ending);
@@ -80,11 +81,15 @@ pub async fn read(arguments: &ReadArguments) -> Result<TableSnapshot, WorkloadEr
     Ok(connect_and_read_tables(&target.endpoint(), &target.tables(), within).await?)
 }
 
-async fn wait_for_stdin_eof(longest: Duration) {
+/// Returns when standard input closes. Each line sets the pause, in milliseconds.
+async fn follow_stdin(pause: watch::Sender<Duration>, longest: Duration) {
     let (ended, end) = tokio::sync::oneshot::channel();
     // A thread, as reading standard input cannot be cancelled.
     std::thread::spawn(move || {
-        let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+        let lines = std::io::stdin().lines().map_while(Result::ok);
+        for milliseconds in lines.filter_map(|line| line.parse().ok()) {
+            pause.send_replace(Duration::from_millis(milliseconds));
+        }
         let _ = ended.send(());
     });
     let _ = tokio::time::timeout(longest, end).await;

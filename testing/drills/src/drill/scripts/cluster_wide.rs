@@ -4,9 +4,29 @@ use serde_json::{Value, json};
 
 use super::super::DrillError;
 use super::super::context::DrillContext;
+use super::super::run::WRITER_PAUSE_MILLISECONDS;
 use super::LONGER_THAN_DETECTION_TIMEOUT;
 
 type ScriptResult = Result<(), DrillError>;
+
+/// Lets a replica on a small machine get within the lag that a planned switchover allows.
+const SWITCHOVER_PAUSE_MILLISECONDS: u64 = 80;
+
+/// Waits for the end of a rollout. The writer slows down only for the switchover.
+fn finish_rollout(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let waiting = format!("waiting to restart {}.", drill.primary()?);
+    let epoch = drill.snapshot()?.epoch();
+    drill.wait_until("the replicas to be updated", |it| {
+        let why = it.summary();
+        it.is_ready_and_healthy() || why.contains(&waiting) || why.contains("Switchover rollout-")
+    })?;
+    drill.writer.set_pause(SWITCHOVER_PAUSE_MILLISECONDS)?;
+    drill.wait_until("the switchover", |it| {
+        it.is_ready_and_healthy() || it.epoch() > epoch
+    })?;
+    drill.writer.set_pause(WRITER_PAUSE_MILLISECONDS)?;
+    drill.wait_until_healthy().map(drop)
+}
 
 /// Changing a static variable restarts the instances in turn, the primary last.
 pub(crate) fn rolling_restart(drill: &mut DrillContext<'_>) -> ScriptResult {
@@ -15,7 +35,7 @@ pub(crate) fn rolling_restart(drill: &mut DrillContext<'_>) -> ScriptResult {
     drill.wait_for_status("the roll-out to be reported", |snapshot| {
         !snapshot.is_condition_true("Ready") || !snapshot.is_condition_true("Healthy")
     })?;
-    drill.wait_until_healthy()?;
+    finish_rollout(drill)?;
     let changes = drill.snapshot()?.epoch() - drill.initial.epoch();
     match changes {
         1 => Ok(()),
@@ -35,7 +55,7 @@ pub(crate) fn rolling_restart_and_failover(drill: &mut DrillContext<'_>) -> Scri
     let primary = drill.primary()?;
     drill.kill_mysqld(&primary)?;
     drill.wait_for_writes()?;
-    drill.wait_until_healthy()?;
+    finish_rollout(drill)?;
     for pod in drill.pods()? {
         let pod = pod.metadata.name.unwrap_or_default();
         drill.wait_for_query_result(&pod, query, &setting)?;
