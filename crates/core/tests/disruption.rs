@@ -190,7 +190,7 @@ fn pause_is_offered_only_if_lag_alone_delays_the_primary() {
         ("outdated", "lag=1", false),
         ("outdated", "lag=8 outdated", false),
         ("outdated donating", "lag=8", false),
-        ("replace=needed pvc-deleting", "lag=8", false),
+        ("replace=needed claim-deleting", "lag=8", false),
     ] {
         let (why, _) = outcome([primary, replicas, replicas]);
         let command = "`kubectl -n db delete pod shop-0`";
