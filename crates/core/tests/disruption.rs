@@ -164,7 +164,10 @@ fn outcome([primary, first, second]: [&str; 3]) -> (String, String) {
 
 #[test]
 fn replica_is_updated_if_another_is_about_as_current() {
-    for (change, action) in [("outdated", "delete-pod shop-2"), ("replace=needed", "prepare-volume shop-2")] {
+    for (change, action) in [
+        ("outdated", "delete-pod shop-2"),
+        ("replace=needed", "prepare-volume shop-2"),
+    ] {
         for (other, own, expected) in [
             ("lag=8", "lag=8", action),
             ("lag=0", "lag=20", action),
@@ -212,7 +215,10 @@ fn failover_prefers_binary_logs_only_in_a_tie() {
     let (clone, other) = ("primary=1/b", "primary=2/c");
     for (with_logs, expected) in [
         ("executed=a:1-2000", other),
-        ("executed=a:1-1999 retrieved=a:1-2000 lag=1", "order shop-2 CatchUp"),
+        (
+            "executed=a:1-1999 retrieved=a:1-2000 lag=1",
+            "order shop-2 CatchUp",
+        ),
         ("executed=a:1-1999 retrieved=a:1-2000 lag=2", clone),
         ("executed=a:1-999 retrieved=a:1-2000 lag=1", clone),
         ("executed=a:1-1999", clone),

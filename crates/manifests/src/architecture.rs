@@ -55,10 +55,12 @@ pub(crate) fn constrain(spec: &mut PodSpec, cluster: &ValidatedCluster, ordinal:
         *required = Some(vec![term]);
     } else {
         let preferred = &mut rules.preferred_during_scheduling_ignored_during_execution;
-        preferred.get_or_insert_default().push(WeightedPodAffinityTerm {
-            weight: 100,
-            pod_affinity_term: term,
-        });
+        preferred
+            .get_or_insert_default()
+            .push(WeightedPodAffinityTerm {
+                weight: 100,
+                pod_affinity_term: term,
+            });
     }
 }
 
@@ -70,7 +72,9 @@ fn allows(template: &PodTemplate, architecture: &str) -> bool {
     };
     let required = template.affinity.as_ref().and_then(|all| {
         let nodes = all.node_affinity.as_ref()?;
-        nodes.required_during_scheduling_ignored_during_execution.as_ref()
+        nodes
+            .required_during_scheduling_ignored_during_execution
+            .as_ref()
     });
     let selected = template.node_selector.get(ARCHITECTURE);
     selected.is_none_or(|it| it == architecture)

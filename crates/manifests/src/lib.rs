@@ -2,6 +2,7 @@
 //!
 //! Builders are pure and deterministic, and set only the fields that Katazuke owns.
 
+mod architecture;
 pub mod autoscalers;
 pub mod backup;
 mod config;
@@ -16,7 +17,6 @@ mod install;
 pub mod labels;
 pub mod names;
 mod owner;
-mod architecture;
 mod platform;
 mod pod;
 pub mod proxy;
@@ -31,6 +31,7 @@ pub mod user;
 mod validate;
 pub mod volume_check;
 
+pub use architecture::Architecture;
 pub use config::{ResolvedConfig, resolve_config};
 pub use config_map::{config_map, my_cnf, parse_user_config};
 pub use disruption_budget::{allow_unready_evictions, disruption_budget, hold_evictions};
@@ -46,7 +47,6 @@ pub use install::{
     monitoring, watch_namespace_rbac,
 };
 pub use owner::reference as owner_reference;
-pub use architecture::Architecture;
 pub use platform::Platform;
 pub use pod::{InstanceGeneration, MYSQLD_CONTAINER, pod};
 pub use pvc::persistent_volume_claim;

@@ -48,7 +48,9 @@ pub(crate) fn check_update(
         return check_disruption(observed, ordinal);
     }
     let lag = |it: Ordinal| observed.server(it)?.replication.as_ref()?.lag_seconds;
-    let limit = lag(ordinal).unwrap_or(0).saturating_add(ADDED_LAG_SECONDS_MAX);
+    let limit = lag(ordinal)
+        .unwrap_or(0)
+        .saturating_add(ADDED_LAG_SECONDS_MAX);
     check_with(observed, ordinal, |other| {
         let is_close = lag(other).is_some_and(|seconds| seconds <= limit);
         !is_behind(observed, other) || (is_close && !has_receive_backlog(observed, other))

@@ -120,7 +120,9 @@ fn is_nearly_applied(server: &Server) -> bool {
     let keeps_up = server.replication.as_ref().is_some_and(|it| {
         it.applier
             && it.applier_lock_wait.is_none()
-            && it.lag_seconds.is_some_and(|lag| lag <= SMALL_LAG_SECONDS_MAX)
+            && it
+                .lag_seconds
+                .is_some_and(|lag| lag <= SMALL_LAG_SECONDS_MAX)
     });
     backlog == 0 || (backlog <= SMALL_BACKLOG_MAX && keeps_up)
 }

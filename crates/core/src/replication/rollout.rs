@@ -3,7 +3,9 @@
 use crate::observed::{Observed, Pod};
 use crate::record::Ordinal;
 use crate::replication::classified::Classified;
-use crate::replication::disruption::{DisruptionBlocker, check_disruption, check_update, is_behind};
+use crate::replication::disruption::{
+    DisruptionBlocker, check_disruption, check_update, is_behind,
+};
 use crate::replication::replica_state::ReplicaState;
 use crate::requests::manual_fence;
 use crate::storage::terminating_pvc;
@@ -75,7 +77,11 @@ pub(crate) fn next_restart(
         .min_by_key(|(ordinal, check)| {
             let is_current = !is_behind(observed, *ordinal);
             // Of the replicas that may restart, one that is behind is missed least.
-            (Some(*ordinal) == primary, check.is_err(), check.is_ok() && is_current)
+            (
+                Some(*ordinal) == primary,
+                check.is_err(),
+                check.is_ok() && is_current,
+            )
         })
 }
 

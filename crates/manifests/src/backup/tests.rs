@@ -456,7 +456,10 @@ fn pods_that_clone_share_an_architecture_unless_the_template_chooses_one() {
     use crate::{Architecture, volume_check};
     const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 
-    let instance = |ordinal| InstanceGeneration { ordinal, generation: 0 };
+    let instance = |ordinal| InstanceGeneration {
+        ordinal,
+        generation: 0,
+    };
     let pinned = |cluster: &ValidatedCluster| {
         let [archiver, backup, _] = templates(cluster);
         let placement = volume_check::Placement::AnyNode;

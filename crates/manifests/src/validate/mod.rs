@@ -12,10 +12,10 @@ use api::{
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use crate::architecture::Architecture;
 use crate::backup::{ValidatedBackup, differences, predecessor};
 use crate::config::{COMPONENTS_OPTION, check_allowed, component_list, is_component_name};
 use crate::identity::Identity;
-use crate::architecture::Architecture;
 use crate::platform::Platform;
 use crate::quantity;
 

@@ -94,7 +94,12 @@ async fn architecture_is_required_once_the_cluster_is_no_longer_mixed() {
     let uid = || env.api.get("pods", "db", "shop-1").unwrap()["metadata"]["uid"].clone();
     let before = uid();
     drop(process);
-    for (name, architecture) in [("a", "arm64"), ("b", "arm64"), ("c", "arm64"), ("d", "amd64")] {
+    for (name, architecture) in [
+        ("a", "arm64"),
+        ("b", "arm64"),
+        ("c", "arm64"),
+        ("d", "amd64"),
+    ] {
         let metadata = json!({"name": name, "labels": {"kubernetes.io/arch": architecture}});
         let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata});
         env.api.put("v1", "nodes", node);
@@ -107,8 +112,14 @@ async fn architecture_is_required_once_the_cluster_is_no_longer_mixed() {
     env.advance(WAIT_TIMEOUT).await;
     schedule(&env, ["a", "b", "d"]).await;
     let warnings = env.status("shop")["warnings"].to_string();
-    assert!(warnings.contains("shop-2 on amd64; shop-0, shop-1 on arm64."), "{warnings}");
-    assert_eq!(architectures_of_next_pod(&env).await, json!(["amd64", "arm64"]));
+    assert!(
+        warnings.contains("shop-2 on amd64; shop-0, shop-1 on arm64."),
+        "{warnings}"
+    );
+    assert_eq!(
+        architectures_of_next_pod(&env).await,
+        json!(["amd64", "arm64"])
+    );
 
     schedule(&env, ["a", "b", "c"]).await;
     assert_eq!(env.status("shop")["warnings"], Value::Null);

@@ -41,6 +41,9 @@ async fn replicas_restart_and_the_suggested_command_moves_the_primary() {
     })
     .await;
     let pod = env.api.get("pods", NAMESPACE, "shop-0").unwrap();
-    assert_eq!(pod["spec"]["containers"][0]["resources"]["limits"]["memory"], "8Gi");
+    assert_eq!(
+        pod["spec"]["containers"][0]["resources"]["limits"]["memory"],
+        "8Gi"
+    );
     assert_eq!(env.violation(), None);
 }

@@ -221,11 +221,7 @@ fn verify_idle(context: &mut DrillContext<'_>, table: &str) -> Result<(), DrillE
     context.wait_until_healthy()?;
     context.harness.compare_instances(&context.name)?;
     context.wait_for_status("pending work to end", |it| !it.has_pending_work())?;
-    context.writer = start_writer(
-        context.harness,
-        &format!("{table}_idle"),
-        1,
-    )?;
+    context.writer = start_writer(context.harness, &format!("{table}_idle"), 1)?;
     context.wait_for_writes()?;
     // What a change of health still has to write (status, labels of claims).
     context.hold_fault(IDLE_PERIOD);

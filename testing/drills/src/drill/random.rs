@@ -204,8 +204,7 @@ pub(super) fn run_seed(
         expected_signals: None,
     };
     terminal.log(&format!("seed {seed}"));
-    let context =
-        hall.prepare_context(ClusterSetup::Three, &plot.table, terminal)?;
+    let context = hall.prepare_context(ClusterSetup::Three, &plot.table, terminal)?;
     let mut rng = fastrand::Rng::with_seed(seed);
     let mut completed = Vec::new();
     let result = run_and_verify(context, &plot, |context, logs| {

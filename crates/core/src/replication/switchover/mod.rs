@@ -147,7 +147,10 @@ pub(crate) fn update_waits_for_lag(observed: &Classified<'_>, primary: Ordinal) 
     let is_next = next_restart(observed).is_some_and(|(next, _)| next == primary)
         || replacement::is_primary_next(observed);
     // A terminating PVC would be deleted with the Pod.
-    let pvc = observed.instances.get(&primary).and_then(|it| it.pvc.present());
+    let pvc = observed
+        .instances
+        .get(&primary)
+        .and_then(|it| it.pvc.present());
     let keeps_pvc = pvc.is_some_and(|pvc| !pvc.deleting);
     if !is_next || !keeps_pvc || check_ignoring_lag(observed, primary).is_err() {
         return false;
@@ -157,7 +160,9 @@ pub(crate) fn update_waits_for_lag(observed: &Classified<'_>, primary: Ordinal) 
         return false;
     };
     // Lag is checked last, so such a member has no other defect.
-    defects.iter().any(|(_, it)| matches!(it, CandidateDefect::Lagging { .. }))
+    defects
+        .iter()
+        .any(|(_, it)| matches!(it, CandidateDefect::Lagging { .. }))
 }
 
 /// Whether the ID belongs to the user's current request.

@@ -56,7 +56,13 @@ impl OperatorProcess {
         Self::start_with(env, name, server, shard, PlatformOptions::default())
     }
 
-    pub(crate) fn start_with(env: &TestEnv, name: &str, server: usize, shard: &str, platform: PlatformOptions) -> Self {
+    pub(crate) fn start_with(
+        env: &TestEnv,
+        name: &str,
+        server: usize,
+        shard: &str,
+        platform: PlatformOptions,
+    ) -> Self {
         log::install();
         let crash_injector = CrashInjector::default();
         let metrics = Metrics::new();

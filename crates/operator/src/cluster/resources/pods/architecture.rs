@@ -21,7 +21,9 @@ pub(crate) fn observe_architecture(pass: Pass<'_>) -> Architecture {
     let pvcs = caches.pvcs.for_cluster(pass.key);
     let is_new =
         !is_bootstrapped(pass.resource) && pvcs.values().all(|it| is_created_by(&**it, pass.uid));
-    let map = caches.config_maps.get(pass.key, &names::config_map(&pass.key.name));
+    let map = caches
+        .config_maps
+        .get(pass.key, &names::config_map(&pass.key.name));
     let stored = map
         .filter(|it| is_created_by(&**it, pass.uid))
         .and_then(|it| it.annotations().get(STORED_ARCHITECTURE).cloned());
