@@ -92,7 +92,7 @@ pub use sql_object::{
 pub use status::{
     ClusterWarning, DisruptionStatus, InstanceStatus, MySQLClusterStatus, PROGRESSING,
     PrimaryChangeStatus, RetainedVolume, Role, RollbackArchiveStatus, RollbackArchiveSummary,
-    has_negative_polarity,
+    UnreproducibleStatement, has_negative_polarity,
 };
 pub use user::{GrantSpec, MySQLUser, MySQLUserSpec, PasswordSpec};
 

@@ -2,12 +2,21 @@
 //! stable cluster causes no API writes.
 
 use crate::backup_status::{ClusterBackupStatus, RestoreStatus};
-use crate::ha::HaRecord;
+use crate::ha::{HaRecord, LoggedCauseRecord};
 use crate::maintenance::MaintenanceStatus;
 use crate::source::SourceStatus;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+/// A statement that a restore may not reproduce.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct UnreproducibleStatement {
+    /// The table that it changed.
+    pub object: String,
+    /// Its transaction and time.
+    pub cause: LoggedCauseRecord,
+}
 
 /// The observed state of a MySQLCluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -63,6 +72,9 @@ pub struct MySQLClusterStatus {
     /// Start of the last full comparison that found all instances equal. The condition InstancesEqual tells whether that still holds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proven_equal_at: Option<Time>,
+    /// Recent statements that ran while the cluster had one instance, and that a restore may not reproduce.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unreproducible_statements: Vec<UnreproducibleStatement>,
     /// End of the grace period of the application's old password. Absent once MySQL has discarded that password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub old_password_valid_until: Option<Time>,

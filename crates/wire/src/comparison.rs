@@ -34,6 +34,9 @@ pub struct State {
     /// At most one per replica. It stays until the object compares equal, or until the replica or
     /// the primary is another server.
     pub differences: Vec<Difference>,
+    /// Recent statements that ran while the cluster had no replica, oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unreproducible: Vec<UnreproducibleStatement>,
     /// Only the current primary reports it. Absent from old agents.
     pub proof: Option<Proof>,
 }
@@ -173,4 +176,13 @@ pub struct RowMismatch {
     /// The transaction would fail even on an exact copy of the primary.
     #[serde(default)]
     pub is_explained: bool,
+}
+
+/// A statement that a restore may not reproduce.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnreproducibleStatement {
+    /// The table, in the form of [`Difference::object`].
+    pub object: String,
+    /// Its transaction and time.
+    pub cause: LoggedCause,
 }

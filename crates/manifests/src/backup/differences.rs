@@ -28,7 +28,26 @@ pub fn current(cluster: &MySQLCluster) -> Vec<InstanceDifference> {
 /// Includes those that have ended, because a repair corrects no backup.
 pub(crate) fn all(cluster: &MySQLCluster) -> Vec<InstanceDifference> {
     let all = records(cluster).iter();
-    all.map(|it| convert(cluster, it)).collect()
+    all.map(|it| convert(cluster, it))
+        .chain(statements(cluster))
+        .collect()
+}
+
+/// These name no server, because a copy of the instance that ran the statement is exact.
+fn statements(cluster: &MySQLCluster) -> impl Iterator<Item = InstanceDifference> {
+    let all = cluster
+        .status
+        .iter()
+        .flat_map(|it| &it.unreproducible_statements);
+    all.map(move |it| {
+        let record = DifferenceRecord {
+            object: it.object.clone(),
+            found_at_seconds: it.cause.at_seconds,
+            cause: Some(it.cause.clone()),
+            ..DifferenceRecord::default()
+        };
+        convert(cluster, &record)
+    })
 }
 
 fn convert(cluster: &MySQLCluster, record: &DifferenceRecord) -> InstanceDifference {

@@ -495,3 +495,18 @@ fn pods_that_clone_share_an_architecture_unless_the_template_chooses_one() {
         }
     }
 }
+
+#[test]
+fn archiver_records_the_unreproducible_statement_of_a_single_instance() {
+    let gtid = "00000000-0000-0000-0000-000000000001:15";
+    let statement = json!({"object": "table `d`.`t`", "cause": {"gtid": gtid, "atSeconds": 15}});
+    let mut resource = resource(&json!({"replicas": 1, "backup": {"store": bucket()}}));
+    resource.status =
+        serde_json::from_value(json!({"unreproducibleStatements": [statement]})).unwrap();
+    let found = json!(validate(&resource).unwrap().backup.unwrap().differences);
+    assert_eq!(
+        found[0]["cause"],
+        json!({"statement": {"gtid": gtid, "at": 15}})
+    );
+    assert_eq!(found[0]["server"], "");
+}

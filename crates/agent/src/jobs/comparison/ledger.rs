@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use wire::comparison::{Difference, Outcome, Progress, Proof, State};
 
 use super::suspects::Suspects;
+use super::unreproducible::Unreproducible;
 
 pub(super) const FINDINGS_PER_REPLICA_MAX: usize = 20;
 const SKIPPED_MAX: usize = 5;
@@ -30,6 +31,7 @@ pub(super) struct Ledger {
     pub(super) findings: Vec<Finding>,
     pub(super) indexes: Vec<IndexDifference>,
     pub(super) suspects: Suspects,
+    pub(super) unreproducible: Unreproducible,
 }
 
 /// An unfinished full comparison.
@@ -258,6 +260,7 @@ impl Ledger {
             postponed,
             proof: self.proof.clone(),
             last: self.last.clone(),
+            unreproducible: self.unreproducible.reported.clone(),
             differences: replicas.into_iter().filter_map(weakest).collect(),
         }
     }

@@ -15,6 +15,7 @@ mod scanner;
 mod schedule;
 mod suspects;
 mod term;
+mod unreproducible;
 mod worker;
 
 use std::{sync::Arc, time::Duration};
@@ -63,6 +64,7 @@ fn publish_outcome(agent: &Agent, ledger: &Ledger) {
         agent,
         State {
             last: ledger.last.clone(),
+            unreproducible: ledger.unreproducible.reported.clone(),
             ..State::default()
         },
     );

@@ -310,3 +310,23 @@ async fn a_former_primary_is_reported_until_the_instances_are_equal() {
     run(&cluster, 1, load).await;
     assert_eq!(primaries(1, 0).await, [new].into());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn single_instance_reports_ddl_that_a_restore_may_not_reproduce() {
+    let cluster = Cluster::start_writable(1).await;
+    cluster.publish_topology(0, 0, &[]).await;
+    cluster.configure_comparison(OFF).await;
+    run(&cluster, 0, "CREATE TABLE notes (note CHAR(9))").await;
+    let earlier = cluster.query_server(0).await.executed;
+    run(&cluster, 0, "ALTER TABLE notes ADD id SERIAL").await;
+    let alter = cluster.query_server(0).await.executed.subtract(&earlier);
+    let has_report = |it: &State| !it.unreproducible.is_empty();
+    let state = cluster
+        .wait_for_comparison(0, "the statement", has_report)
+        .await;
+    let found = &state.unreproducible[0];
+    assert_eq!(
+        (found.object.as_str(), &found.cause.gtid),
+        ("table `shop`.`notes`", &alter)
+    );
+}

@@ -90,6 +90,7 @@ impl<'a> Worker<'a> {
     pub(super) async fn run(mut self) {
         while !self.term.has_ended(self.agent) {
             self.observe();
+            self.ledger.unreproducible.report_if_due(now_seconds());
             let login = &self.term.running.login;
             if let Err(error) = rebuilds::dismiss_untouched(login, &mut self.ledger.suspects).await
             {
@@ -150,6 +151,11 @@ impl<'a> Worker<'a> {
             (self.is_requested, self.ledger.run) = (false, None);
             self.requests
                 .finish(&message::incomplete("The cluster has no replicas."));
+            self.scanner.scan_if_due(&mut self.ledger.suspects);
+            let tables = std::mem::take(&mut self.ledger.suspects.tables);
+            self.ledger
+                .unreproducible
+                .collect(tables, self.term.primary);
         } else if self.every_seconds().is_some() {
             self.scanner.scan_if_due(&mut self.ledger.suspects);
         } else if self.settings.is_some()

@@ -35,6 +35,26 @@ impl PrimaryReport {
         state.map_or(Self::OldAgent, Self::Current)
     }
 
+    pub(super) fn unreproducible(
+        &self,
+        previous: &api::MySQLClusterStatus,
+    ) -> Vec<api::UnreproducibleStatement> {
+        let Self::Current(state) = self else {
+            return previous.unreproducible_statements.clone();
+        };
+        let statements = state
+            .unreproducible
+            .iter()
+            .map(|it| api::UnreproducibleStatement {
+                object: it.object.clone(),
+                cause: api::LoggedCauseRecord {
+                    gtid: it.cause.gtid.to_string(),
+                    at_seconds: it.cause.at_seconds,
+                },
+            });
+        statements.collect()
+    }
+
     /// The start of the last comparison, if it proves that all instances were equal.
     pub(super) fn proven_equal_at(&self, observed: &Observed) -> Option<Timestamp> {
         let Self::Current(state) = self else {

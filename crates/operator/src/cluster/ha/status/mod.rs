@@ -126,6 +126,7 @@ pub(super) fn build_status(
         maintenance: resources.postponed_work(Some(previous)).cloned(),
         disruption: inputs.disruption.clone(),
         proven_equal_at: proven_equal_at.max(previous.proven_equal_at.clone()),
+        unreproducible_statements: compared.unreproducible(previous),
         old_password_valid_until: application.old_password_valid_until(previous),
         retained_volumes: match &observed.unused_pvcs {
             Seen::Present(unused) => unused
