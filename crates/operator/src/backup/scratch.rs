@@ -100,10 +100,14 @@ impl<'a> ScratchPvcs<'a> {
         wanted: &Scratch,
     ) -> Result<Option<String>, StepError> {
         if let Some(pvc) = self.current() {
+            let size = requested_size(pvc).and_then(to_nano_units);
             if !has_class(pvc, wanted) {
                 self.delete(pvc, "backups now use another StorageClass")
                     .await?;
-            } else if requested_size(pvc).and_then(to_nano_units) >= to_nano_units(&wanted.size) {
+            } else if bound_volume(pvc).is_none() && size > to_nano_units(&wanted.size) {
+                self.delete(pvc, "it is unbound, and backups now need a smaller one")
+                    .await?;
+            } else if size >= to_nano_units(&wanted.size) {
                 return Ok(Some(pvc.name_any()));
             } else if bound_volume(pvc).is_some() && self.read_class(pvc).await?.can_expand {
                 self.expand(pvc, wanted).await?;

@@ -244,11 +244,29 @@ async fn unschedulable_pod_is_reverted_once_and_retried_on_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn spec_applies_again_if_the_previous_pod_gets_no_node_either() {
-    let (env, _process) = start(1).await;
+async fn if_neither_pod_gets_a_node_the_spec_returns_only_for_other_nodes() {
+    for (selector, deletions, amount) in [(json!({"pool": "new"}), 3, "2Gi"), (json!({}), 2, "1Gi")]
+    {
+        let (env, _process) = start(1).await;
+        admit_with(&env, Some(schedule_nothing));
+        let mut spec = sized("2Gi", "256M");
+        spec["podTemplate"] = json!({"nodeSelector": selector});
+        update_spec(&env, &spec);
+        env.advance(NODE_WAIT * 3).await;
+        assert_eq!(env.deleted(), vec!["pods/shop-0"; deletions]);
+        assert_eq!(memory(&env.api.all("pods")[0]), amount);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn volume_check_gives_way_to_an_instance() {
+    let (env, _process) = start(3).await;
     admit_with(&env, Some(schedule_nothing));
-    update_spec(&env, &sized("2Gi", "256M"));
-    env.advance(NODE_WAIT * 3).await;
-    assert_eq!(env.deleted(), ["pods/shop-0"; 3]);
-    assert_eq!(memory(&env.api.all("pods")[0]), "2Gi");
+    env.with_model("shop", |model| model.corrupt_row(Ordinal(2)));
+    wait_for_report(&env, "Pod shop-volume-check-any: not scheduled").await;
+    refuse_new(&env, "pods");
+    env.api.delete("pods", "shop-2");
+    let are_gone = |env: &TestEnv| env.api.all("pods").len() == 2;
+    env.wait_until("the check Pods to go", WAIT_TIMEOUT, are_gone)
+        .await;
 }

@@ -52,7 +52,11 @@ pub(crate) async fn check(
     }
     let all = ListParams::default();
     let quotas: Api<ResourceQuota> = Api::namespaced(client.clone(), &namespace);
-    let quotas = quotas.list(&all).await?.items;
+    let quotas = match quotas.list(&all).await {
+        // The roles of earlier releases lack this permission. Each deletion is still checked.
+        Err(kube::Error::Api(status)) if status.code == 403 && fits_beside => return Ok(()),
+        result => result?.items,
+    };
     if quotas.is_empty() {
         return Ok(());
     }

@@ -68,7 +68,10 @@ impl PodFallback {
             let waiting = waiting.filter(|(it, _)| *it == attempt);
             let since = waiting.map_or_else(Instant::now, |(_, since)| since);
             self.waiting = Some((attempt, since));
-            if since.elapsed() >= SCHEDULING_TIMEOUT {
+            // On the same nodes, the Pod that has run before has the better chance.
+            let has_alternative =
+                !spec.pods.has_failed() || selects_other_nodes(&spec.cluster, desired);
+            if since.elapsed() >= SCHEDULING_TIMEOUT && has_alternative {
                 spec.pods.record_stuck(&spec.cluster, request, problem);
             }
         }
@@ -82,6 +85,13 @@ impl PodFallback {
             pass.key.namespace
         ))
     }
+}
+
+fn selects_other_nodes(previous: &ValidatedCluster, desired: &ValidatedCluster) -> bool {
+    let (old, new) = (&previous.pod_template, &desired.pod_template);
+    old.node_selector != new.node_selector
+        || old.affinity != new.affinity
+        || old.tolerations != new.tolerations
 }
 
 fn has_node(pod: &Pod) -> bool {

@@ -43,7 +43,13 @@ impl VolumeBinding {
         events: &EventMessages,
     ) -> Result<(), ReconcileError> {
         let api: Api<Pod> = pass.api();
-        let unrecorded = unrecorded_pvc(pass, objects);
+        // A check Pod must not hold the quota that an instance needs in order to return.
+        let has_all_pods = (0..cluster.replicas).all(|it| {
+            objects
+                .pods
+                .contains_key(&names::instance(&cluster.name, it))
+        });
+        let unrecorded = unrecorded_pvc(pass, objects).filter(|_| has_all_pods);
         let existing = |it: Placement| objects.pods.get(&it.pod_name(&cluster.name));
         for placement in Placement::ALL {
             let Some(pod) = existing(placement) else {
@@ -91,6 +97,15 @@ impl VolumeBinding {
         }
         if causes.is_empty() {
             return Ok(());
+        }
+        // Trying another volume automatically would leave one behind each time on a retaining class.
+        if pvc.spec.as_ref().is_some_and(|it| it.volume_name.is_some()) {
+            causes.push(format!(
+                "if no node can use this empty volume, get another with `kubectl delete pvc {} \
+                 --namespace {}`",
+                pvc.name_any(),
+                cluster.namespace
+            ));
         }
         Err(ReconcileError::NewVolumePending {
             pvc: pvc.name_any(),
