@@ -5420,6 +5420,12 @@ spec:
                           maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
+                        kind:
+                          description: What kind of data differs.
+                          enum:
+                          - Rows
+                          - Object
+                          type: string
                         object:
                           description: The table or other object that differs.
                           maxLength: 1572864
@@ -6031,6 +6037,37 @@ spec:
                 required:
                 - phase
                 type: object
+              unreproducibleStatements:
+                description: Recent statements that ran while the cluster had one instance, and that a restore may not reproduce.
+                items:
+                  description: A statement that a restore may not reproduce.
+                  properties:
+                    cause:
+                      description: Its transaction and time.
+                      properties:
+                        atSeconds:
+                          description: Unix time, not later than its commit.
+                          format: int64
+                          minimum: 0.0
+                          type: integer
+                        gtid:
+                          description: Its transaction.
+                          maxLength: 1572864
+                          type: string
+                      required:
+                      - atSeconds
+                      - gtid
+                      type: object
+                    object:
+                      description: The table that it changed.
+                      maxLength: 1572864
+                      type: string
+                  required:
+                  - cause
+                  - object
+                  type: object
+                maxItems: 65536
+                type: array
               warnings:
                 description: Current problems that need attention but do not change the situation.
                 items:

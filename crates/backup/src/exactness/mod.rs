@@ -195,8 +195,10 @@ impl Catalog {
         let mut servers = all
             .filter(|other| leads_to(other, backup) || leads_to(backup, other))
             .filter_map(Backup::server);
-        // A verification compares only tables.
+        // A verification compares only tables. An account that an old agent reported also has the
+        // kind of rows, so the name must agree.
         difference.kind.is_rows()
+            && difference.object.starts_with("table ")
             && servers.any(|server| self.differences.values().all(|it| it.server != server))
     }
 }

@@ -155,13 +155,23 @@ fn a_second_statement_has_its_own_record_and_period() {
 
 #[test]
 fn the_kind_decides_whether_equal_tables_prove_a_backup_exact() {
-    for (kind, expected) in [
-        (DifferenceKind::Rows, "[] [] -"),
-        (DifferenceKind::Object, "[20] [] RestoreInexact"),
+    for (kind, object, expected) in [
+        (DifferenceKind::Rows, "table `shop`.`t`", "[] [] -"),
+        (
+            DifferenceKind::Rows,
+            "account `old`",
+            "[20] [] RestoreInexact",
+        ),
+        (
+            DifferenceKind::Object,
+            "table `shop`.`t`",
+            "[20] [] RestoreInexact",
+        ),
     ] {
         let mut catalog = copied_from(&["other", "marked"]);
         mark(&mut catalog, DifferenceCause::Instance, None);
-        catalog.differences.get_mut("0").unwrap().kind = kind;
+        let difference = catalog.differences.get_mut("0").unwrap();
+        (difference.kind, difference.object) = (kind, object.to_owned());
         let verification = catalog.backups[1].verification.as_mut().unwrap();
         verification.replayed_from = Some("10".to_owned());
         assert_eq!(effects(&catalog), expected);

@@ -128,7 +128,7 @@ fn supersedes(new: &Evidence, mark: &Mark) -> bool {
     (is_relevant || is_next_cause) && !mark.overruled
 }
 
-fn primary_findings(observed: &Observed) -> Option<&Findings> {
+pub(super) fn primary_findings(observed: &Observed) -> Option<&Findings> {
     Some(&observed.agent(observed.record.primary_ordinal()?)?.findings)
 }
 

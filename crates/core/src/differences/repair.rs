@@ -1,5 +1,7 @@
 //! Decides whether a marked replica is cloned again (df-4), and which data is protected (df-5).
 
+use super::marking::primary_findings;
+use super::witnesses::may_have_unlogged_writes;
 use super::{is_marked, marks, primary_mark, server_uuid};
 use crate::observed::{Agent, ClientAccess, Observed, RebuildPolicy};
 use crate::reason::{RepairQuestion, RepairStep};
@@ -80,6 +82,13 @@ fn check_evidence(observed: &Observed, mark: &Mark) -> Result<(), RepairStep> {
     let primary = observed.record.primary_ordinal();
     if ran_elsewhere || !primary.is_some_and(|it| is_reference(observed, mark, it)) {
         return Err(RepairStep::Ask(RepairQuestion::PrimaryUnverified));
+    }
+    // A statement explains one table, but the repair would replace the unlogged rows of all others.
+    let proof = primary_findings(observed).and_then(|it| it.proof.as_ref());
+    if evidence.cause.is_some()
+        && proof.is_some_and(|it| may_have_unlogged_writes(it, evidence.primary, mark.uuid))
+    {
+        return Err(RepairStep::Ask(RepairQuestion::NoEvidence));
     }
     let instances = observed.instances.keys().copied();
     let mut witnesses = instances.filter(|it| is_witness(observed, mark, *it));

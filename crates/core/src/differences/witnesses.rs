@@ -25,7 +25,11 @@ pub(super) fn keep_independent(
 
 /// Whether the replica may have a former primary's writes that no binary log carried to the others.
 /// An unknown server may be that primary's clone, or that primary with a new UUID.
-fn may_have_unlogged_writes(proof: &Proof, primary: Uuid, replica: Option<Uuid>) -> bool {
+pub(super) fn may_have_unlogged_writes(
+    proof: &Proof,
+    primary: Uuid,
+    replica: Option<Uuid>,
+) -> bool {
     proof.primaries.iter().any(|it| *it != primary)
         && replica.is_none_or(|it| proof.primaries.contains(&it) || !proof.servers.contains(&it))
 }

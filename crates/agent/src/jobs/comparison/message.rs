@@ -147,7 +147,8 @@ fn index_difference(found: &IndexDifference, replicas: &Replicas) -> String {
     let action = match &found.remedy {
         _ if found.primary != replicas.primary || names.is_empty() => COMPARE_AGAIN.to_owned(),
         Some(remedy) if names.len() == replicas.members.len() + replicas.missing => format!(
-            "To correct this, run these statements on the primary, then compare the instances \
+            "An index that is dropped and added is missing meanwhile, so choose a quiet time. To \
+             correct this, run these statements on the primary, then compare the instances \
              again: {remedy}"
         ),
         Some(_) | None => format!(
