@@ -807,6 +807,10 @@
     - file: crates/core/src/differences/repair.rs
       find: "return Err(RepairStep::Ask(RepairQuestion::PrimaryUnverified));"
       put: ""
+    # With a proof of equality, this rule protects the former primary too.
+    - file: crates/core/src/differences/witnesses.rs
+      find: "*it != primary"
+      put: "*it != primary && false"
 
 - name: repairs-overlap
   rule: df-4
