@@ -95,7 +95,11 @@ impl Simulation {
         let at = self.random_between(0, length / 2);
         let mut drawn: Vec<_> = faults.into_iter().map(|it| (at, Fault::Rows(it))).collect();
         match self.rng.u32(0..4) {
-            0 => self.rows.must_heal_unattended = has_evidence && self.api.record.ackers.len() >= 2,
+            0 => {
+                self.rows.must_heal_unattended = has_evidence && self.api.record.ackers.len() >= 2;
+                // The operator must receive the proof before a replica reports its error.
+                self.assume_proof();
+            }
             1 => {
                 let soon = at + self.random_between(0, 2 * COMPARISON_INTERVAL_MS);
                 drawn.push((soon, Fault::NodeDies(None, 20_000)));
@@ -106,8 +110,8 @@ impl Simulation {
         drawn
     }
 
-    pub(crate) fn inject_row_fault(&mut self, fault: RowFault) -> Option<()> {
-        // A comparison is taken to have found all instances equal just before the first fault.
+    /// A comparison is taken to have found all instances equal before the first row fault.
+    fn assume_proof(&mut self) {
         if self.rows.proof.is_none() {
             let data = self.volumes.values().filter_map(|it| Some(it.data()?.uuid));
             self.rows.proof = Some(Proof {
@@ -115,6 +119,10 @@ impl Simulation {
                 primaries: self.api.record.primary.iter().map(|it| it.uuid).collect(),
             });
         }
+    }
+
+    pub(crate) fn inject_row_fault(&mut self, fault: RowFault) -> Option<()> {
+        self.assume_proof();
         match fault {
             RowFault::Corrupt(victim) => {
                 self.server_and_data(self.process_of(victim)?)?.1.rows = Rows::Changed;
