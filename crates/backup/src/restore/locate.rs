@@ -22,7 +22,7 @@ use crate::{
         segment::{Segment, SegmentHeader, read_header, segment_key},
     },
     predecessor::Namesake,
-    segments::{self, SegmentSizes},
+    segments::{self, CLOCK_SKEW, SegmentSizes},
     store::{Store, pieces},
 };
 
@@ -233,15 +233,24 @@ async fn describe_early_end(
     next_commit: Option<Timestamp>,
 ) -> Result<Option<String>, BackupError> {
     let end = next_commit.unwrap_or(segment.complete_until);
-    // Only the upload time reveals a clock that is still ahead, but a copy of the store loses it for
-    // the segments of older archivers.
-    let evidence = if let Some(time) = segments::written_before(store, segment, end).await? {
+    let written_at = segments::written_at(store, segment).await?;
+    let is_late = |it: Timestamp| it.duration_since(segment.complete_until) > CLOCK_SKEW;
+    let evidence = if let Some(time) = written_at.filter(|it| end.duration_since(*it) > CLOCK_SKEW)
+    {
         format!("the store received it at {time}")
     } else if let Some(missed) = segments::find_missed_commit(store, sizes, segment, target).await?
     {
         format!(
             "a later transaction in segment {} was committed at {:.0}",
             missed.sequence, missed.committed_at
+        )
+    } else if written_at.is_none_or(is_late)
+        && let Some(found) = segments::find_clock_lead(store, sizes, segment).await?
+    {
+        format!(
+            "segment {} shows that the clock was {} s ahead",
+            found.sequence,
+            found.lead.as_secs()
         )
     } else {
         return Ok(None);

@@ -134,7 +134,9 @@ async fn a_damaged_segment_does_not_hide_a_future_time() {
 
 #[tokio::test]
 async fn pauses_small_clock_differences_and_old_commit_times_are_accepted() {
-    let cases: [&[Round<'_>]; 4] = [
+    let cases: [&[Round<'_>]; 5] = [
+        // The keys of an idle cluster changed, which repeats the last header.
+        &[(&[105], 510), (&[], 510)],
         // The cluster was stopped.
         &[(&[105, 9000], 9001), (&[9005], 9006)],
         // The new primary's clock is behind.
@@ -162,4 +164,28 @@ async fn a_clock_that_is_still_ahead_is_detected_by_the_recorded_upload_time() {
     store.put(&segment_key(1), object.into()).await.unwrap();
     let cause = early_end(&store, 9030).await.unwrap();
     assert!(cause.ends_with(&format!("the store received it at {}", at(220))));
+    let cause = early_end(&store, 130).await.unwrap();
+    assert!(cause.ends_with("segment 1 shows that the clock was 8840 s ahead"));
+}
+
+#[tokio::test]
+async fn a_clock_that_stayed_ahead_past_the_target_is_detected_by_its_correction() {
+    // The clock is 1,000 s ahead from second 110 to second 250.
+    let rounds: [Round<'_>; 6] = [
+        (&[105], 110),
+        (&[1115], 1120),
+        (&[1170], 1180),
+        (&[1230], 1240),
+        (&[1250], 1250),
+        (&[255], 260),
+    ];
+    for role in [Role::Primary, Role::Standby] {
+        let (_directory, store) = archive(role, &rounds).await;
+        assert_eq!(early_end(&store, 107).await, None, "{role:?}");
+        for target in [130, 1150, 1235] {
+            let cause = early_end(&store, target).await.unwrap_or_default();
+            let expected = "segment 5 shows that the clock was 995 s ahead";
+            assert!(cause.ends_with(expected), "{role:?} {target}: {cause}");
+        }
+    }
 }

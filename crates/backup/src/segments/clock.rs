@@ -7,7 +7,7 @@
 use std::io;
 
 use futures::future::join_all;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use super::{CLOCK_SKEW, SegmentSizes};
 use crate::{
@@ -59,11 +59,7 @@ pub(crate) async fn find_missed_commit(
     if let Some(commit) = first_skipped(segment.sequence, rest) {
         return Ok(Some(commit));
     }
-    let later: Vec<u64> = sizes
-        .range(segment.sequence + 1..)
-        .map(|it| *it.0)
-        .collect();
-    for batch in later.chunks(CONCURRENT_HEADERS) {
+    for batch in sequences_after(sizes, segment).chunks(CONCURRENT_HEADERS) {
         let reads = join_all(batch.iter().map(|it| read_header(store, *it)));
         for header in reads.await {
             let Some(header) = if_readable(header)? else {
@@ -84,6 +80,56 @@ pub(crate) async fn find_missed_commit(
         }
     }
     Ok(None)
+}
+
+/// A later segment that shows the clock to be ahead, with no jump in between that explains it.
+pub(crate) struct ClockLead {
+    pub(crate) sequence: u64,
+    pub(crate) lead: SignedDuration,
+}
+
+/// For a segment whose upload time proves nothing, because it was copied or archived late. Reads the
+/// later headers up to the first that was uploaded on time, which in a copy of an older archiver's
+/// segments means all of them.
+pub(crate) async fn find_clock_lead(
+    store: &Store,
+    sizes: &SegmentSizes,
+    segment: &SegmentHeader,
+) -> Result<Option<ClockLead>, BackupError> {
+    let mut longest_jump = SignedDuration::ZERO;
+    let mut reached = segment.complete_until;
+    for batch in sequences_after(sizes, segment).chunks(CONCURRENT_HEADERS) {
+        let reads = join_all(batch.iter().map(|it| read_header(store, *it)));
+        for header in reads.await {
+            let Some(header) = if_readable(header)? else {
+                continue;
+            };
+            let span = header.complete_until.duration_since(reached);
+            reached = header.complete_until;
+            longest_jump = longest_jump.max(span);
+            // After a correction, `complete_until` stands still until the clock reaches it again.
+            let real_time = match (header.uploaded_at, last_commit_time(&header)) {
+                (None, _) if !span.is_zero() || header.body.is_none() => None,
+                (None, None) => commit_times(store, &header).await?.pop(),
+                (uploaded_at, committed_at) => uploaded_at.or(committed_at),
+            };
+            let Some(real_time) = real_time else { continue };
+            let lead = header.complete_until.duration_since(real_time);
+            if lead > longest_jump + CLOCK_SKEW {
+                let sequence = header.sequence;
+                return Ok(Some(ClockLead { sequence, lead }));
+            }
+            if header.uploaded_at.is_some() && lead >= -CLOCK_SKEW {
+                return Ok(None);
+            }
+        }
+    }
+    Ok(None)
+}
+
+fn sequences_after(sizes: &SegmentSizes, segment: &SegmentHeader) -> Vec<u64> {
+    let later = sizes.range(segment.sequence + 1..);
+    later.map(|it| *it.0).collect()
 }
 
 fn last_commit_time(header: &SegmentHeader) -> Option<Timestamp> {

@@ -13,7 +13,7 @@ use crate::{
     format::segment::{LOG_DIR, SegmentHeader, parse_sequence, segment_key, segment_name},
     store::{ListedObject, Store},
 };
-pub(crate) use clock::find_missed_commit;
+pub(crate) use clock::{find_clock_lead, find_missed_commit};
 pub(crate) use prefetch::Prefetcher;
 
 /// Fits in the response to one list request.
@@ -99,9 +99,17 @@ pub(crate) async fn written_before(
     segment: &SegmentHeader,
     time: Timestamp,
 ) -> Result<Option<Timestamp>, BackupError> {
-    let modified_at = store.written_at(&segment_key(segment.sequence)).await?;
-    let written_at = modified_at.into_iter().chain(segment.uploaded_at).min();
+    let written_at = written_at(store, segment).await?;
     Ok(written_at.filter(|it| time.duration_since(*it) > CLOCK_SKEW))
+}
+
+/// The earliest time at which the segment is known to have been in a store.
+pub(crate) async fn written_at(
+    store: &Store,
+    segment: &SegmentHeader,
+) -> Result<Option<Timestamp>, BackupError> {
+    let modified_at = store.written_at(&segment_key(segment.sequence)).await?;
+    Ok(modified_at.into_iter().chain(segment.uploaded_at).min())
 }
 
 async fn for_each(
