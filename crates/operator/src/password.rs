@@ -1,5 +1,8 @@
 //! Generates the passwords of the application account and of MySQLUsers, and reads supplied ones.
 
+/// The kubelet takes up to 90 s to update a mounted Secret, and the client must then reload it.
+const GRACE_PERIOD_SECONDS_MIN: u64 = 120;
+
 /// The suffix satisfies `validate_password`, and needs no escaping in a URI or a shell.
 pub(crate) fn generate() -> String {
     format!("{}-Kz7-Qx3", uuid::Uuid::new_v4().simple())
@@ -8,4 +11,14 @@ pub(crate) fn generate() -> String {
 /// Removes the line ending that editors and `echo` add to a file.
 pub(crate) fn without_line_ending(text: &str) -> &str {
     text.trim_end_matches(['\r', '\n'])
+}
+
+/// The warning for a grace period that clients cannot use. Zero asks for an immediate revocation.
+pub(crate) fn short_grace_period(seconds: u64) -> Option<String> {
+    (1..GRACE_PERIOD_SECONDS_MIN).contains(&seconds).then(|| {
+        format!(
+            "spec.password.gracePeriod is {seconds} s, but a mounted Secret takes up to 90 s to \
+             change, so logins can fail after a password change. Set it to at least 5m."
+        )
+    })
 }

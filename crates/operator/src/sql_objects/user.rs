@@ -21,6 +21,7 @@ use super::rotation::{self, Published, RotationStep};
 use super::secrets::{self, invalid_reference, secret_text};
 use crate::events::{ClusterEvent, EventReason};
 use crate::model::ordinal::parse_ordinal;
+use crate::password::short_grace_period;
 
 pub(super) async fn ensure(pass: &mut Pass<'_>, user: &MySQLUser) -> Result<Readiness, Problem> {
     let grace_period = grace_period(user)?;
@@ -67,7 +68,7 @@ pub(super) async fn ensure(pass: &mut Pass<'_>, user: &MySQLUser) -> Result<Read
     let mut readiness = match problem {
         Some(problem) => problem.into(),
         None if step.password != desired => rotation_postponed(expiry).into(),
-        None => ready(user, expiry),
+        None => ready(user, grace_period, expiry),
     };
     if let Some(expiry) = expiry {
         let remaining = Duration::try_from(expiry.duration_since(Timestamp::now()));
@@ -76,13 +77,15 @@ pub(super) async fn ensure(pass: &mut Pass<'_>, user: &MySQLUser) -> Result<Read
     Ok(readiness)
 }
 
-fn ready(user: &MySQLUser, expiry: Option<Timestamp>) -> Readiness {
+fn ready(user: &MySQLUser, grace_period: Duration, expiry: Option<Timestamp>) -> Readiness {
     let account = &user.spec.name;
     let secret = connection_secret_name(&user.name_any());
     let old_password = expiry.map(|time| format!(" The old password is valid until {time:.0}."));
+    let warning = short_grace_period(grace_period.as_secs()).map(|it| format!(" WARNING: {it}"));
     Readiness::ready(format!(
-        "The account {account} matches the spec. Secret {secret} has its credentials.{}",
-        old_password.unwrap_or_default()
+        "The account {account} matches the spec. Secret {secret} has its credentials.{}{}",
+        old_password.unwrap_or_default(),
+        warning.unwrap_or_default()
     ))
 }
 

@@ -78,6 +78,13 @@ async fn grace_period_reaches_the_agents_and_its_end_the_status() {
         periods.collect::<Vec<_>>()
     };
     assert_eq!(received(), [0, 0]);
+    let warning = |env: &TestEnv| warning_messages(env, "GracePeriodTooShort");
+    assert_eq!(warning(&env), "");
+    update_spec(&env, &json!({"password": {"gracePeriod": "30s"}}));
+    env.wait_until("the warning", WAIT_TIMEOUT, |env| {
+        warning(env).contains("is 30 s")
+    })
+    .await;
     update_spec(&env, &json!({"password": {"gracePeriod": "1h"}}));
     let retains = |state: &mut AgentState| {
         let application = state.application.as_mut().unwrap();
@@ -85,6 +92,7 @@ async fn grace_period_reaches_the_agents_and_its_end_the_status() {
     };
     report(&env, Some(retains)).await;
     assert_eq!(received(), [3600, 3600]);
+    assert_eq!(warning(&env), "");
     let end = || env.status("shop")["oldPasswordValidUntil"].clone();
     assert_eq!(end(), "1970-01-01T01:00:00Z");
     report(&env, Some(|it| it.application = Some(Box::default()))).await;

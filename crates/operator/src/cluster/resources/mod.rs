@@ -281,6 +281,9 @@ impl ResourceReconciler {
         let mut warnings = all_warnings(pass, review.warnings);
         warnings.extend(placement_warnings(pass, self.reporter.last_report()));
         warnings.extend(architecture_warning(pass));
+        warnings.extend(secrets::application::grace_period_warning(
+            &pass.resource.spec,
+        ));
         warnings.extend(self.secrets.ca_rotation.warning.clone());
         warnings.extend(self.growth.warnings());
         warnings.extend_from_slice(self.proxy.warnings());

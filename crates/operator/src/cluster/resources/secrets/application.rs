@@ -1,6 +1,7 @@
 //! Creates, validates and repairs the application Secret. Users may edit it and agents create a
 //! MySQL account and database from it. Error messages must not include the password.
 
+use api::{ClusterWarning, MySQLClusterSpec};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::Patch;
@@ -115,6 +116,15 @@ impl AppSecret {
         self.last_known = credentials(&repaired);
         Ok(())
     }
+}
+
+pub(crate) fn grace_period_warning(spec: &MySQLClusterSpec) -> Option<ClusterWarning> {
+    let seconds = spec.password.as_ref()?.grace_period_seconds()?;
+    Some(ClusterWarning {
+        reason: "GracePeriodTooShort".to_owned(),
+        message: crate::password::short_grace_period(seconds)?,
+        instances: Vec::new(),
+    })
 }
 
 /// Patches only one key, because the user may have edited the others.

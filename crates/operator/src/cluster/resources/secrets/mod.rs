@@ -2,7 +2,7 @@
 //! are neither used nor overwritten. Contents must not be logged.
 
 pub(super) mod addresses;
-mod application;
+pub(super) mod application;
 mod mounts;
 pub(super) mod references;
 pub(super) mod source;
