@@ -84,10 +84,7 @@ fn check_evidence(observed: &Observed, mark: &Mark) -> Result<(), RepairStep> {
         return Err(RepairStep::Ask(RepairQuestion::PrimaryUnverified));
     }
     // A statement explains one table, but the repair would replace the unlogged rows of all others.
-    let proof = primary_findings(observed).and_then(|it| it.proof.as_ref());
-    if evidence.cause.is_some()
-        && proof.is_some_and(|it| may_have_unlogged_writes(it, evidence.primary, mark.uuid))
-    {
+    if evidence.cause.is_some() && may_hold_only_copy(observed, mark) {
         return Err(RepairStep::Ask(RepairQuestion::NoEvidence));
     }
     let instances = observed.instances.keys().copied();
@@ -99,6 +96,19 @@ fn check_evidence(observed: &Observed, mark: &Mark) -> Result<(), RepairStep> {
         RepairStep::Ask(RepairQuestion::NoEvidence),
         RepairStep::AwaitWitness,
     ))
+}
+
+fn may_hold_only_copy(observed: &Observed, mark: &Mark) -> bool {
+    let primary = mark.evidence.primary;
+    if let Some(proof) = primary_findings(observed).and_then(|it| it.proof.as_ref()) {
+        return may_have_unlogged_writes(proof, primary, mark.uuid);
+    }
+    // Without a proof, every former primary counts. The replica may be one, or the clone of one
+    // that is gone.
+    let others = observed.instances.keys().filter(|it| **it != mark.ordinal);
+    let others: Vec<_> = others.filter_map(|it| server_uuid(observed, *it)).collect();
+    let mut authors = observed.record.watermark.uuids();
+    authors.any(|it| it != primary && !others.contains(&it))
 }
 
 fn is_witness(observed: &Observed, mark: &Mark, ordinal: Ordinal) -> bool {

@@ -82,6 +82,8 @@ impl Ledger {
     /// Notes the primary of an epoch. In an epoch that the ledger has missed, it could be any server.
     pub(super) fn enter_epoch(&mut self, epoch: u64, primary: Uuid) {
         let has_gap = self.epoch == 0 || !matches!(epoch.checked_sub(self.epoch), Some(0 | 1));
+        // An older agent's comparison left no proof, without which few repairs are automatic.
+        self.suspects.is_incomplete |= self.epoch == 0 && self.last.is_some();
         self.epoch = epoch;
         let proof = self
             .proof
@@ -304,6 +306,19 @@ mod tests {
         for (epoch, expected) in [(2, BTreeSet::from([a, b])), (4, [a, b, c].into())] {
             ledger.enter_epoch(epoch, b);
             assert_eq!(ledger.state(None).proof.unwrap().primaries, expected);
+        }
+    }
+
+    #[test]
+    fn an_older_agents_comparison_is_repeated_once() {
+        let mut ledger = Ledger {
+            last: Some(Outcome::default()),
+            ..Ledger::default()
+        };
+        for (epoch, is_due) in [(5, true), (6, false)] {
+            ledger.enter_epoch(epoch, Uuid::from_bytes([1; 16]));
+            assert_eq!(ledger.suspects.is_incomplete, is_due);
+            ledger.begin(Run::default());
         }
     }
 
