@@ -1,7 +1,7 @@
 //! Decides which restores the recorded differences between instances affect. A restore is inexact
 //! if it has the right transactions, but possibly not the rows that the primary had.
 
-use gtid::GtidSet;
+use gtid::{Gtid, GtidSet};
 use jiff::Timestamp;
 use wire::backup::{
     DONOR_DIFFERS, DifferenceCause, InexactPeriod, InstanceDifference, Problem, RESTORE_INEXACT,
@@ -13,14 +13,15 @@ use crate::{
 };
 
 /// Where the restores from one backup stop being exact.
-enum Limit<'a> {
+enum Limit {
     /// The backup itself may be wrong.
     Backup,
-    Transaction(&'a GtidSet, i64),
+    /// A replay must include none of these.
+    Transaction(GtidSet, i64),
     Time(i64),
 }
 
-impl Limit<'_> {
+impl Limit {
     fn second(&self) -> i64 {
         match self {
             Self::Backup => i64::MIN,
@@ -42,7 +43,7 @@ impl Catalog {
             .into_iter()
             .find(|(limit, _)| match limit {
                 Limit::Backup => true,
-                Limit::Transaction(gtid, _) => gtids.contains(gtid),
+                Limit::Transaction(gtid, _) => !gtids.intersect(gtid).is_empty(),
                 Limit::Time(second) => time > to_timestamp(*second),
             });
         reached.map(|(_, difference)| difference)
@@ -53,17 +54,19 @@ impl Catalog {
     }
 
     /// The first transaction that a replay from `base` up to `gtids` does not reproduce.
-    pub(crate) fn first_inexact_transaction(
-        &self,
-        base: &Backup,
-        gtids: &GtidSet,
-    ) -> Option<&GtidSet> {
+    pub(crate) fn first_inexact_transaction(&self, base: &Backup, gtids: &GtidSet) -> Option<Gtid> {
         let limits = self.limits(base).into_iter();
         let crossed = limits.filter_map(|(limit, _)| match limit {
-            Limit::Transaction(gtid, at) => gtids.contains(gtid).then_some((gtid, at)),
+            Limit::Transaction(gtid, at) => {
+                let replayed = gtids.intersect(&gtid);
+                let (uuid, tag, interval) = replayed.intervals().next()?;
+                Some((Gtid::new(uuid, tag.cloned(), interval.first())?, at))
+            }
             Limit::Backup | Limit::Time(_) => None,
         });
-        crossed.min_by_key(|(_, at)| *at).map(|(gtid, _)| gtid)
+        crossed
+            .min_by_key(|(gtid, at)| (*at, gtid.number()))
+            .map(|(gtid, _)| gtid)
     }
 
     /// Whether `server` has a difference that may be newer than the running Job's arguments. One that
@@ -143,18 +146,13 @@ impl Catalog {
         periods
     }
 
-    fn limits(&self, backup: &Backup) -> Vec<(Limit<'_>, &InstanceDifference)> {
+    fn limits(&self, backup: &Backup) -> Vec<(Limit, &InstanceDifference)> {
         let all = self.differences.iter();
         all.filter_map(|(id, it)| Some((self.limit(backup, id, it)?, it)))
             .collect()
     }
 
-    fn limit<'a>(
-        &self,
-        backup: &Backup,
-        id: &str,
-        difference: &'a InstanceDifference,
-    ) -> Option<Limit<'a>> {
+    fn limit(&self, backup: &Backup, id: &str, difference: &InstanceDifference) -> Option<Limit> {
         let manifest = &backup.manifest;
         // An older manifest does not name its donor.
         let may_be_copy = backup.server().is_none_or(|it| it == difference.server);
@@ -166,7 +164,7 @@ impl Catalog {
             .filter(|at| manifest.taken_at.as_second() <= *at);
         match &difference.cause {
             DifferenceCause::Statement { gtid, at } if !manifest.gtids.contains(gtid) => {
-                Some(Limit::Transaction(gtid, *at))
+                Some(Limit::Transaction(gtid.subtract(&manifest.gtids), *at))
             }
             // Every other server has replicated the statement, even if it was not compared yet.
             DifferenceCause::Statement { gtid, .. } => {

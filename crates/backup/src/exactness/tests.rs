@@ -129,6 +129,26 @@ fn a_difference_is_new_until_a_backup_knows_it() {
     assert!(!catalog.has_new_difference("marked"));
 }
 
+fn first_inexact(catalog: &Catalog, base: usize, gtids: &str) -> Option<GtidSet> {
+    let first = catalog.first_inexact_transaction(&catalog.backups[base], &set(gtids));
+    first.map(|it| [it].into_iter().collect())
+}
+
+#[test]
+fn a_backup_within_a_run_of_statements_is_exact_but_no_replay_from_it() {
+    let mut catalog = copied_from(&[PRIMARY; 3]);
+    let gtid = set("a:15-25");
+    mark(
+        &mut catalog,
+        DifferenceCause::Statement { gtid, at: 15 },
+        None,
+    );
+    assert_eq!(effects(&catalog), "[] [(15, Some(30))] -");
+    let found = catalog.difference_in_restore(&catalog.backups[1], &set("a:1-22"), at(22));
+    assert!(found.is_some());
+    assert_eq!(first_inexact(&catalog, 1, "a:1-22"), Some(set("a:21")));
+}
+
 #[test]
 fn a_second_statement_has_its_own_record_and_period() {
     let mut catalog = copied_from(&["marked"]);
@@ -146,10 +166,9 @@ fn a_second_statement_has_its_own_record_and_period() {
         effects(&catalog),
         "[] [(15, Some(20)), (25, None)] RestoreInexact"
     );
-    let stop =
-        |base: usize, gtids| catalog.first_inexact_transaction(&catalog.backups[base], &set(gtids));
-    assert_eq!(stop(0, "a:1-30"), Some(&set("a:15")));
-    assert_eq!(stop(1, "a:1-30"), Some(&set("a:25")));
+    let stop = |base, gtids| first_inexact(&catalog, base, gtids);
+    assert_eq!(stop(0, "a:1-30"), Some(set("a:15")));
+    assert_eq!(stop(1, "a:1-30"), Some(set("a:25")));
     assert_eq!(stop(1, "a:1-24"), None);
 }
 

@@ -1,7 +1,7 @@
 //! Reports the statements of a single instance that a restore may not reproduce. No replica can
 //! show whether it does, so each one counts as a difference and leads to a backup.
 
-use gtid::Uuid;
+use gtid::{GtidSet, Interval, Uuid};
 use serde::{Deserialize, Serialize};
 use wire::comparison::UnreproducibleStatement;
 
@@ -33,10 +33,13 @@ impl Unreproducible {
         });
         self.pending.extend(found);
         self.pending.sort_by_key(|it| it.cause.at_seconds);
-        // The first statement starts the inexact period, and a backup must follow the last.
-        let count = self.pending.len();
-        if count > PENDING_MAX {
-            self.pending.drain(PENDING_MAX - 1..count - 1);
+        // A backup can fall between any two statements, so the last entry covers all further ones.
+        let excess = self.pending.split_off(self.pending.len().min(PENDING_MAX));
+        if let Some(last) = self.pending.last_mut() {
+            for statement in excess {
+                last.cause.gtid = without_gaps(&last.cause.gtid.union(&statement.cause.gtid));
+                "several tables".clone_into(&mut last.object);
+            }
         }
     }
 
@@ -54,6 +57,19 @@ impl Unreproducible {
     }
 }
 
+/// Keeps the text of a set short, however many statements it covers.
+fn without_gaps(set: &GtidSet) -> GtidSet {
+    let mut filled = set.clone();
+    for ((uuid, tag, interval), next) in set.intervals().zip(set.intervals().skip(1)) {
+        if (uuid, tag) == (next.0, next.1)
+            && let Some(gap) = Interval::new(interval.last(), next.2.first())
+        {
+            filled.insert_interval(uuid, tag.cloned(), gap);
+        }
+    }
+    filled
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::ddl::{Effect, Risk};
@@ -66,7 +82,7 @@ mod tests {
         let mut statements = Unreproducible::default();
         for second in 1000..=1300 {
             let mut suspects = Suspects::default();
-            let gtid = gtid::Gtid::new(server, None, second).unwrap();
+            let gtid = gtid::Gtid::new(server, None, 2 * second).unwrap();
             for (table, risk) in [("a", Risk::Unreproducible), ("b", Risk::Computed)] {
                 suspects.apply(
                     Effect::Changed(("d".into(), table.into()), risk),
@@ -83,6 +99,8 @@ mod tests {
             .iter()
             .map(|it| it.cause.at_seconds)
             .collect();
-        assert_eq!(times, (1000..1016).chain([1300]).collect::<Vec<u64>>());
+        assert_eq!(times, (1000..=1016).collect::<Vec<u64>>());
+        let rest = &statements.reported[PENDING_MAX].cause.gtid;
+        assert_eq!(rest.to_string(), format!("{server}:2032-2600"));
     }
 }
