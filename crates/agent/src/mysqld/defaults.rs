@@ -31,6 +31,8 @@ const WORKERS_MIN: u64 = 4;
 /// A change of primary stops or starts each worker, and writes its row in `slave_worker_info`.
 const WORKERS_MAX: u64 = 32;
 const BYTES_PER_WORKER: u64 = 16 * MIB;
+/// What an idle worker uses, because it fills its queue of 16,384 entries when it starts.
+const WORKER_QUEUE_BYTES: u64 = 9 * MIB;
 /// MySQL's default for `innodb_online_alter_log_max_size`.
 const ALTER_LOG_BYTES_MIN: u64 = 128 * MIB;
 const SESSION_BUFFERS: [&str; 5] = [
@@ -103,7 +105,10 @@ fn sizes(
         return sizes;
     }
     let budget = buffer_pool_budget(memory.unwrap_or(0));
-    if memory.is_some() && !sets_any(&["innodb_buffer_pool_size"]) {
+    if let Some(memory) = memory.filter(|_| !sets_any(&["innodb_buffer_pool_size"])) {
+        // The added workers take their memory from the pool, so that the sessions keep theirs.
+        let added = applier_workers(memory, file).map_or(0, |it| it - WORKERS_MIN);
+        let budget = budget.saturating_sub(added * WORKER_QUEUE_BYTES);
         // InnoDB would round the pool up to a whole number of chunks per instance.
         let configured = |name| file.get(name).and_then(wire::variables::parse_size);
         let instances = configured("innodb_buffer_pool_instances")
@@ -151,9 +156,13 @@ fn spare_memory(memory: u64, file: &OptionFile) -> u64 {
 /// A replica commits at most one transaction per worker with each fsync, and the primary one per
 /// session. Workers mostly wait for the disk, so their number follows the memory and not the CPUs.
 fn applier_workers(memory: u64, file: &OptionFile) -> Option<u64> {
-    let workers = spare_memory(memory, file) / BYTES_PER_WORKER / WORKERS_MIN * WORKERS_MIN;
-    let has_alias = file.get("slave_parallel_workers").is_some();
-    (workers > WORKERS_MIN && !has_alias).then_some(workers.min(WORKERS_MAX))
+    let is_set = |name| file.get(name).is_some();
+    // A pool that cannot shrink leaves the workers only a small part of the sessions' memory.
+    let is_fixed = is_set("innodb_buffer_pool_size") || file.is_enabled("innodb_dedicated_server");
+    let share = spare_memory(memory, file) / if is_fixed { 2 } else { 1 };
+    let workers = share / BYTES_PER_WORKER / WORKERS_MIN * WORKERS_MIN;
+    let is_chosen = is_set("replica_parallel_workers") || is_set("slave_parallel_workers");
+    (workers > WORKERS_MIN && !is_chosen).then_some(workers.min(WORKERS_MAX))
 }
 
 /// An online `ALTER TABLE` fails if the concurrent writes exceed this log. The log grows on demand in
@@ -209,8 +218,11 @@ mod tests {
     fn sizes_follow_memory_and_volume() {
         assert_eq!(
             values(Some(4 * GIB), GIB, ""),
-            [256 * MIB, 2304 * MIB, 2, GIB]
+            [256 * MIB, 2048 * MIB, 2, GIB]
         );
+        for (my_cnf, pool) in [("", 768 * MIB), ("replica_parallel_workers=4", GIB)] {
+            assert_eq!(values(Some(2 * GIB), GIB, my_cnf)[1], pool);
+        }
         assert_eq!(
             values(Some(400 * MIB), MIB, ""),
             [25 * MIB, 128 * MIB, 1, 32 * MIB]
@@ -246,6 +258,7 @@ mod tests {
             (GIB, "", Some(8)),
             (2 * GIB, "", Some(32)),
             (512 * GIB, "", Some(32)),
+            (2 * GIB, "innodb_buffer_pool_size=1G", Some(16)),
             (2 * GIB, "innodb_buffer_pool_size=1536M", None),
             (2 * GIB, "slave-parallel-workers=2", None),
         ] {

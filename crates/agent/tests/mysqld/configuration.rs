@@ -348,7 +348,7 @@ async fn sizes_follow_memory_and_oom_kill_is_named() {
     cluster.boot(0).await;
     let values = "@@innodb_buffer_pool_size >> 20, @@temptable_max_ram >> 20, \
          @@innodb_redo_log_capacity >> 20";
-    assert_eq!(select(&cluster.instances[0], values).await, "2304|256|40");
+    assert_eq!(select(&cluster.instances[0], values).await, "2048|256|40");
     let limits = "@@max_connections, @@GLOBAL.max_user_connections, @@table_open_cache";
     assert_eq!(select(&cluster.instances[0], limits).await, "298|282|4000");
     let writes = "@@replica_parallel_workers, @@innodb_online_alter_log_max_size >> 20";
