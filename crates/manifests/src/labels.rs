@@ -52,6 +52,8 @@ pub const START_MAINTENANCE: &str = "mysql.katazuke.dev/start-maintenance";
 pub const MAINTENANCE_STATE: &str = "mysql.katazuke.dev/maintenance-state";
 /// The well-known Node label with the CPU architecture.
 pub const ARCHITECTURE: &str = "kubernetes.io/arch";
+/// The annotation that the scheduler sets on a PVC that waits for its first consumer.
+pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 /// The well-known Node label with the zone.
 pub const ZONE: &str = "topology.kubernetes.io/zone";
 /// Pod template annotation whose change requests a rolling restart.

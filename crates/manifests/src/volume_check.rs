@@ -1,5 +1,5 @@
 //! Builds the one-shot Pods that have the scheduler bind an instance's next PVC while the instance
-//! still runs. Only their placement matters. They mount nothing, so the volume is not attached.
+//! still runs. Only their placement matters, so they mount nothing.
 
 use k8s_openapi::api::core::v1::{
     Container, PersistentVolumeClaimVolumeSource, Pod, PodAffinityTerm, PodAntiAffinity,
@@ -16,6 +16,7 @@ use crate::{image_check, labels, names, owner};
 pub const LABEL: &str = "mysql.katazuke.dev/volume-check";
 /// Annotation with the UID of the PVC.
 pub const PVC_UID: &str = "mysql.katazuke.dev/pvc-uid";
+const HOSTNAME: &str = "kubernetes.io/hostname";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Placement {
@@ -109,22 +110,36 @@ pub fn pod(
 
 /// Adapts the instance's scheduling rules to a Pod that exists beside it.
 fn place(spec: &mut PodSpec, cluster: &ValidatedCluster, ordinal: u32, placement: Placement) {
-    // The scheduler would count the instance and not this Pod. Staying in the instance's domain
-    // leaves the skew as it is.
-    let spread = spec
-        .topology_spread_constraints
-        .take()
-        .into_iter()
-        .flatten();
-    let mut shared_domains: Vec<String> = spread
-        .filter(|it| it.when_unsatisfiable == "DoNotSchedule")
-        .map(|it| it.topology_key)
-        .collect();
+    let affinity = spec.affinity.get_or_insert_default();
+    let mut shared_domains = Vec::new();
+    let spread = spec.topology_spread_constraints.iter_mut().flatten();
+    for constraint in spread.filter(|it| it.when_unsatisfiable == "DoNotSchedule") {
+        // The instance counts in place of this Pod, which is exact within the instance's domain.
+        if let Some(selector) = &mut constraint.label_selector {
+            let expressions = selector.match_expressions.get_or_insert_default();
+            expressions.push(LabelSelectorRequirement {
+                key: LABEL.to_owned(),
+                operator: "DoesNotExist".to_owned(),
+                values: None,
+            });
+        }
+        if constraint.topology_key != HOSTNAME {
+            shared_domains.push(constraint.topology_key.clone());
+        } else if placement == Placement::AnyNode {
+            // A node without another counted Pod satisfies every maxSkew.
+            let rules = affinity.pod_anti_affinity.get_or_insert_default();
+            let required = &mut rules.required_during_scheduling_ignored_during_execution;
+            required.get_or_insert_default().push(PodAffinityTerm {
+                label_selector: constraint.label_selector.clone(),
+                topology_key: HOSTNAME.to_owned(),
+                ..PodAffinityTerm::default()
+            });
+        }
+    }
     if placement == Placement::SameNode {
-        shared_domains.push("kubernetes.io/hostname".to_owned());
+        shared_domains.push(HOSTNAME.to_owned());
     }
     let ordinal = ordinal.to_string();
-    let affinity = spec.affinity.get_or_insert_default();
     if let Some(rules) = &mut affinity.pod_anti_affinity {
         ignore_instance(rules, &cluster.name, &ordinal);
     }
@@ -190,17 +205,7 @@ mod tests {
 
     const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 
-    #[test]
-    fn follows_the_scheduling_rules_but_ignores_its_own_instance() {
-        let selector = json!({"matchLabels": {"tier": "db"}});
-        let host = "kubernetes.io/hostname";
-        let template = json!({
-            "labels": {"tier": "db"},
-            "affinity": {"podAntiAffinity": {REQUIRED: [{"labelSelector": selector, "topologyKey": host}]}},
-            "topologySpreadConstraints": [
-                {"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"},
-            ],
-        });
+    fn build(template: &Value, placement: Placement) -> Value {
         let resource = json!({
             "apiVersion": "mysql.katazuke.dev/v1alpha1", "kind": "MySQLCluster",
             "metadata": {"name": "shop", "namespace": "db", "uid": "uid"},
@@ -214,11 +219,42 @@ mod tests {
             ordinal: 2,
             generation: 1,
         };
+        json!(pod(&cluster, instance, "pvc", placement, "katazuke:1"))
+    }
+
+    #[test]
+    fn spreading_over_nodes_is_checked_but_allows_another_node() {
+        let template = json!({"topologySpreadConstraints": [{
+            "maxSkew": 1, "topologyKey": HOSTNAME, "whenUnsatisfiable": "DoNotSchedule",
+            "labelSelector": {"matchLabels": {"tier": "db"}},
+        }]});
+        let [same, any] = Placement::ALL.map(|it| build(&template, it)["spec"].take());
+        assert_eq!(
+            same["topologySpreadConstraints"][0]["labelSelector"]["matchExpressions"],
+            json!([{"key": LABEL, "operator": "DoesNotExist"}])
+        );
+        assert_eq!(any["affinity"]["podAffinity"], Value::Null);
+        let avoided = any["affinity"]["podAntiAffinity"][REQUIRED].as_array();
+        let selector = &avoided.unwrap().last().unwrap()["labelSelector"];
+        assert_eq!(selector["matchLabels"], json!({"tier": "db"}));
+    }
+
+    #[test]
+    fn follows_the_scheduling_rules_but_ignores_its_own_instance() {
+        let selector = json!({"matchLabels": {"tier": "db"}});
+        let host = "kubernetes.io/hostname";
+        let template = json!({
+            "labels": {"tier": "db"},
+            "affinity": {"podAntiAffinity": {REQUIRED: [{"labelSelector": selector, "topologyKey": host}]}},
+            "topologySpreadConstraints": [
+                {"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"},
+            ],
+        });
         for (placement, memory, domains) in [
             (Placement::SameNode, "128Mi", json!(["zone", host])),
             (Placement::AnyNode, "8Gi", json!(["zone"])),
         ] {
-            let built = json!(pod(&cluster, instance, "pvc", placement, "katazuke:1"));
+            let built = build(&template, placement);
             let of_terms = |kind: &str, pointer: &str| -> Value {
                 let terms = built["spec"]["affinity"][kind][REQUIRED]
                     .as_array()

@@ -11,6 +11,7 @@ use kube::api::{ListParams, Patch};
 use kube::{Api, ResourceExt};
 use manifests::backup::POD_LABEL;
 use manifests::backup::scratch::{DEFAULT_CLASS, Scratch};
+use manifests::labels::SELECTED_NODE;
 use manifests::quantity::to_nano_units;
 use manifests::{FieldManager, ValidatedCluster, names};
 use serde_json::json;
@@ -21,9 +22,6 @@ use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::ownership::is_owned_by;
 use crate::k8s::params::{delete_if_same_uid, patch_params, post_params};
 use crate::model::pvc_size::requested_size;
-
-/// The scheduler sets this on a PVC that waits for its first consumer.
-const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 
 /// A backup Job that has failed because no node accepted its Pod.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -37,26 +37,37 @@ pub(crate) async fn check(
     };
     // The predecessor still holds its share of the quotas and its name. Both are checked after
     // validation and all other admission plugins. Only its text identifies a quota's refusal.
-    let fits_beside = match pods.create(&params, pod).await {
-        Ok(_) => true,
-        Err(kube::Error::Api(status)) if status.code == 409 => true,
-        Err(kube::Error::Api(status)) if status.message.contains("exceeded quota") => false,
+    let refusal = match pods.create(&params, pod).await {
+        Ok(_) => None,
+        Err(kube::Error::Api(status)) if status.code == 409 => None,
+        Err(kube::Error::Api(status)) if status.message.contains("exceeded quota") => {
+            Some(status.message)
+        }
         Err(error) if is_namespace_terminating(&error) => return Err(error.into()),
         Err(kube::Error::Api(status)) if matches!(status.code, 400 | 403 | 422) => {
             return Err(AdmissionError::Rejected(status.message.clone()));
         }
         Err(error) => return Err(error.into()),
     };
+    let fits_beside = refusal.is_none();
     if replaced.is_empty() || (fits_beside && replaced.len() == 1) {
         return Ok(());
     }
     let all = ListParams::default();
     let quotas: Api<ResourceQuota> = Api::namespaced(client.clone(), &namespace);
-    let quotas = match quotas.list(&all).await {
+    let mut quotas = match quotas.list(&all).await {
         // The roles of earlier releases lack this permission. Each deletion is still checked.
         Err(kube::Error::Api(status)) if status.code == 403 && fits_beside => return Ok(()),
         result => result?.items,
     };
+    // OpenShift's ClusterResourceQuota refuses in the same words, but is not in the list.
+    let refusing = refusal.as_deref().and_then(quota::from_refusal);
+    let unlisted = refusing.filter(|new| {
+        quotas
+            .iter()
+            .all(|it| it.metadata.name != new.metadata.name)
+    });
+    quotas.extend(unlisted);
     if quotas.is_empty() {
         return Ok(());
     }

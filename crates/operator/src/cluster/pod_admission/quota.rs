@@ -3,7 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::{Container, LimitRange, PodSpec, ResourceQuota};
+use k8s_openapi::api::core::v1::{
+    Container, LimitRange, PodSpec, ResourceQuota, ResourceQuotaStatus,
+};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::ResourceExt;
 use manifests::quantity::to_nano_units;
@@ -46,6 +48,26 @@ pub(super) fn find_excess(
             })
         })
     })
+}
+
+/// Reads the exceeded part of a quota from the API server's refusal.
+pub(super) fn from_refusal(message: &str) -> Option<ResourceQuota> {
+    let (_, rest) = message.split_once("exceeded quota: ")?;
+    let (name, rest) = rest.split_once(", requested: ")?;
+    let (used, hard) = rest.split_once(", used: ")?.1.split_once(", limited: ")?;
+    let amounts = |list: &str| -> Option<Amounts> {
+        let pairs = list.split(',').map(|it| it.split_once('='));
+        pairs
+            .map(|it| it.map(|(name, amount)| (name.to_owned(), Quantity(amount.to_owned()))))
+            .collect()
+    };
+    let mut quota = ResourceQuota::default();
+    quota.metadata.name = Some(name.to_owned());
+    quota.status = Some(ResourceQuotaStatus {
+        hard: amounts(hard),
+        used: amounts(used),
+    });
+    Some(quota)
 }
 
 /// A missing request defaults to the container's limit. LimitRanges fill in what is still missing.
@@ -217,6 +239,20 @@ mod tests {
             });
             assert_eq!(excess(new, count, &json!({})), expected);
         }
+    }
+
+    #[test]
+    fn a_quota_that_is_known_only_from_its_refusal_allows_a_restart_but_no_growth() {
+        let refusal = "pods \"shop-0\" is forbidden: exceeded quota: org, requested: \
+                       limits.memory=2Gi,pods=1, used: limits.memory=1Gi,pods=1, limited: \
+                       limits.memory=1536Mi,pods=1";
+        let quotas = [from_refusal(refusal).unwrap()];
+        let pod =
+            |memory| from_value(json!({"containers": [container("mysqld", memory)]})).unwrap();
+        let excess = |memory| find_excess(&quotas, &[], pod(memory), &[Some(pod("1Gi"))]);
+        assert_eq!(excess("1Gi"), None);
+        let expected = "ResourceQuota org limits limits.memory to 1536Mi, but 2048Mi is needed";
+        assert_eq!(excess("2Gi").as_deref(), Some(expected));
     }
 
     #[test]

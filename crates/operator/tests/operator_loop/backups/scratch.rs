@@ -118,6 +118,18 @@ async fn pvc_follows_the_size_and_the_class() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn unbound_pvc_is_replaced_by_a_smaller_one() {
+    let (env, _process) = start("retaining").await;
+    request_backup(&env);
+    wait_for(&env, "jobs", "shop-backup").await;
+    finish_job(&env, "shop-backup", 137, &json!("killed")).await;
+    set_scratch(&env, "retaining", "40Gi").await;
+    assert_eq!(back_up(&env).await, SECOND);
+    assert_eq!(names(&env, PVCS), [DATA, SECOND]);
+    assert_eq!(size(&env, SECOND), "40Gi");
+}
+
+#[tokio::test(start_paused = true)]
 async fn pvc_on_a_lost_node_is_replaced_although_it_never_terminates() {
     let (env, _process) = start("retaining").await;
     request_backup(&env);

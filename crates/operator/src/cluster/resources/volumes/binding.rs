@@ -11,7 +11,7 @@ use katazuke_core::record::Ordinal;
 use katazuke_core::storage::preparation::PreparedState;
 use kube::{Api, ResourceExt};
 use manifests::volume_check::{self, Placement};
-use manifests::{FieldManager, InstanceGeneration, ValidatedCluster, names};
+use manifests::{FieldManager, InstanceGeneration, ValidatedCluster, labels, names};
 use tokio::time::Instant;
 
 use crate::cluster::prepared_pvcs::{is_check_of, is_prepared, prepared_state};
@@ -105,6 +105,11 @@ impl VolumeBinding {
                  --namespace {}`",
                 pvc.name_any(),
                 cluster.namespace
+            ));
+        } else if let Some(node) = pvc.annotations().get(labels::SELECTED_NODE) {
+            causes.push(format!(
+                "the PVC waits for a volume on node {node}; to use another node, cordon that one \
+                 and delete the PVC"
             ));
         }
         Err(ReconcileError::NewVolumePending {
