@@ -104,11 +104,10 @@ fn sizes(
     if file.is_enabled("innodb_dedicated_server") {
         return sizes;
     }
-    let budget = buffer_pool_budget(memory.unwrap_or(0));
     if let Some(memory) = memory.filter(|_| !sets_any(&["innodb_buffer_pool_size"])) {
         // The added workers take their memory from the pool, so that the sessions keep theirs.
         let added = applier_workers(memory, file).map_or(0, |it| it - WORKERS_MIN);
-        let budget = budget.saturating_sub(added * WORKER_QUEUE_BYTES);
+        let budget = buffer_pool_budget(memory).saturating_sub(added * WORKER_QUEUE_BYTES);
         // InnoDB would round the pool up to a whole number of chunks per instance.
         let configured = |name| file.get(name).and_then(wire::variables::parse_size);
         let instances = configured("innodb_buffer_pool_instances")
@@ -126,7 +125,9 @@ fn sizes(
     if let Some(redo_max) = redo_max
         && !sets_any(&["innodb_log_file_size", "innodb_log_files_in_group"])
     {
-        let redo = (budget / 2)
+        let redo = memory
+            .unwrap_or(0)
+            .saturating_sub(BASE_MEMORY_BYTES)
             .clamp(100 * MIB, 4 * GIB)
             .min(redo_max)
             .max(32 * MIB);
@@ -221,7 +222,10 @@ mod tests {
             [256 * MIB, 2048 * MIB, 2, GIB]
         );
         for (my_cnf, pool) in [("", 768 * MIB), ("replica_parallel_workers=4", GIB)] {
-            assert_eq!(values(Some(2 * GIB), GIB, my_cnf)[1], pool);
+            assert_eq!(
+                values(Some(2 * GIB), 4 * GIB, my_cnf)[1..],
+                [pool, 1, 1536 * MIB]
+            );
         }
         assert_eq!(
             values(Some(400 * MIB), MIB, ""),
