@@ -183,5 +183,11 @@ fn wait_for_planned_work(cluster: &ClusterFixture, id: &str) {
     let backup = format!("mysqlbackup/{id}");
     let succeeded = "--for=jsonpath={.status.phase}=Succeeded";
     cluster.kubectl(&["wait", &backup, succeeded, "--timeout=5m"]);
+    assert_eq!(
+        cluster.field(&backup, "/status/verification/result"),
+        "Passed",
+        "{}",
+        cluster.kubectl(&["get", "mysqlbackups", "--output=yaml"])
+    );
     cluster.wait_until_healthy();
 }
