@@ -232,6 +232,7 @@ async fn wait_for_applier(server: &mut Server, gtids: &GtidSet) -> Result<(), Ba
             && missing == last_missing;
         idle_polls = if is_idle { idle_polls + 1 } else { 0 };
         if column("Replica_SQL_Running") != "Yes" || idle_polls > IDLE_POLLS_MAX {
+            tracing::warn!(batch = %gtids, %missing, ?workers, "the applier stopped");
             if let Some((number, gtid)) = workers.iter().find(|(number, _)| *number != 0) {
                 return Err(stopped(*number, &format!("in transaction {gtid}")));
             }
