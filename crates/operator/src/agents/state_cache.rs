@@ -60,6 +60,8 @@ pub enum AgentSnapshot {
         /// Time since the last frame.
         milliseconds: u64,
         reason: String,
+        /// The agent was last seen terminating, with a mysqld that still responded.
+        is_shutdown_cut_short: bool,
     },
 }
 
@@ -167,11 +169,18 @@ impl AgentStateCache {
         now.saturating_duration_since(self.last_frame_at.unwrap_or(self.created_at))
     }
 
+    fn is_terminating_with_mysqld(&self) -> bool {
+        let terminating = self.state.as_ref().filter(|it| it.terminating);
+        terminating.is_some_and(|it| matches!(it.mysqld, MysqldState::Running { .. }))
+            && self.unanswered_milliseconds < UNRESPONSIVE_THRESHOLD_MILLISECONDS
+    }
+
     pub(super) fn snapshot(&self, now: Instant) -> AgentSnapshot {
         let since_last_frame = self.since_last_frame(now);
         let unreachable = |reason: &str| AgentSnapshot::Unreachable {
             milliseconds: saturating_millis(since_last_frame),
             reason: reason.to_owned(),
+            is_shutdown_cut_short: self.is_terminating_with_mysqld(),
         };
         match (&self.state, &self.disconnect_reason) {
             (_, Some(reason)) => unreachable(reason),
@@ -348,6 +357,30 @@ mod tests {
         }});
         state.mysqld = serde_json::from_value(server).unwrap();
         frame(state)
+    }
+
+    #[test]
+    fn shutdown_is_cut_short_only_if_mysqld_responded_until_the_end() {
+        let running = || replica_frame(1, "", "");
+        for (mut last, terminating, unanswered, expected) in [
+            (running(), true, 0, true),
+            (running(), false, 0, false),
+            (running(), true, 5000, false),
+            (frame(state(1, 7)), true, 0, false),
+        ] {
+            last.state.as_mut().unwrap().terminating = terminating;
+            last.unanswered_milliseconds = unanswered;
+            let now = Instant::now();
+            let mut cache = AgentStateCache::new(now, STREAM_TIMEOUT);
+            cache.apply_frame(last, now);
+            cache.mark_disconnected("closed".to_owned());
+            let lost = AgentSnapshot::Unreachable {
+                milliseconds: 0,
+                reason: "closed".to_owned(),
+                is_shutdown_cut_short: expected,
+            };
+            assert_eq!(cache.snapshot(now), lost);
+        }
     }
 
     #[test]

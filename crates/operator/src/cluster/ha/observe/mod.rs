@@ -276,6 +276,7 @@ fn observe_instance(inputs: &SnapshotInputs<'_>, cluster: &str, ordinal: Ordinal
         Some(AgentSnapshot::Unreachable {
             milliseconds,
             reason,
+            ..
         }) => Seen::Unknown(ObservationFailure {
             milliseconds: *milliseconds,
             reason: reason.clone(),
@@ -366,12 +367,32 @@ fn observe_pod(inputs: &SnapshotInputs<'_>, ordinal: Ordinal, pod: &KubePod) -> 
         uid: pod.uid().unwrap_or_default(),
         deleting: pod.metadata.deletion_timestamp.is_some(),
         terminated: is_pod_terminated(pod) || is_node_out_of_service(inputs, pod),
-        killed: pod_diagnosis::is_mysqld_container_killed(pod),
+        killed: pod_diagnosis::is_mysqld_container_killed(pod)
+            || replaces_killed_pod(inputs, ordinal, pod),
         role: inputs.role_labels.current_role(ordinal, pod),
         outdated: (inputs.is_outdated)(ordinal, pod),
         problem_reason: diagnosis.as_ref().map(|diagnosis| diagnosis.reason.clone()),
         problem: diagnosis.map(|diagnosis| diagnosis.message),
     })
+}
+
+/// The kubelet kills a force-deleted Pod after 2 s, and has no object left in which to report it.
+/// Until the replacement has an address, the agent's snapshot is that of the deleted Pod. That agent
+/// would have reported the end of mysqld, and stops it cleanly only if no commit is waiting.
+fn replaces_killed_pod(inputs: &SnapshotInputs<'_>, ordinal: Ordinal, pod: &KubePod) -> bool {
+    let is_new = pod
+        .status
+        .as_ref()
+        .is_none_or(|it| it.phase.as_deref() == Some("Pending"));
+    let agent = inputs.agent_snapshots.get(&ordinal);
+    is_new
+        && matches!(
+            agent,
+            Some(AgentSnapshot::Unreachable {
+                is_shutdown_cut_short: true,
+                ..
+            })
+        )
 }
 
 /// Describes the Pod's owner if the Pod does not belong to this cluster.
