@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use gtid::{GtidSet, Uuid};
+use gtid::{GtidSet, Interval, Uuid};
 use serde::{Deserialize, Serialize};
 
 /// `POST` the [`Settings`], which apply until the agent exits. Old agents lack this route.
@@ -185,4 +185,17 @@ pub struct UnreproducibleStatement {
     pub object: String,
     /// Its transaction and time.
     pub cause: LoggedCause,
+}
+
+/// Keeps the text of a set short, however many statements it covers.
+pub fn without_gaps(set: &GtidSet) -> GtidSet {
+    let mut filled = set.clone();
+    for ((uuid, tag, interval), next) in set.intervals().zip(set.intervals().skip(1)) {
+        if (uuid, tag) == (next.0, next.1)
+            && let Some(gap) = Interval::new(interval.last(), next.2.first())
+        {
+            filled.insert_interval(uuid, tag.cloned(), gap);
+        }
+    }
+    filled
 }

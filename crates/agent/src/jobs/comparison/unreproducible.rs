@@ -1,9 +1,9 @@
 //! Reports the statements of a single instance that a restore may not reproduce. No replica can
 //! show whether it does, so each one counts as a difference and leads to a backup.
 
-use gtid::{GtidSet, Interval, Uuid};
+use gtid::Uuid;
 use serde::{Deserialize, Serialize};
-use wire::comparison::UnreproducibleStatement;
+use wire::comparison::{UnreproducibleStatement, without_gaps};
 
 use super::suspects::Suspect;
 
@@ -55,19 +55,6 @@ impl Unreproducible {
             self.reported_at_seconds = now_seconds;
         }
     }
-}
-
-/// Keeps the text of a set short, however many statements it covers.
-fn without_gaps(set: &GtidSet) -> GtidSet {
-    let mut filled = set.clone();
-    for ((uuid, tag, interval), next) in set.intervals().zip(set.intervals().skip(1)) {
-        if (uuid, tag) == (next.0, next.1)
-            && let Some(gap) = Interval::new(interval.last(), next.2.first())
-        {
-            filled.insert_interval(uuid, tag.cloned(), gap);
-        }
-    }
-    filled
 }
 
 #[cfg(test)]

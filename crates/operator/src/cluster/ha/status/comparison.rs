@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 
 use api::{ComparisonSpec, INSTANCES_EQUAL};
-use gtid::Uuid;
+use gtid::{GtidSet, Uuid};
 use k8s_openapi::jiff::Timestamp;
 use katazuke_core::conditions::Condition;
 use katazuke_core::record::Ordinal;
 use katazuke_core::{Observed, differences};
-use wire::comparison::{Outcome, State};
+use wire::comparison::{Outcome, State, without_gaps};
 
 use crate::agents::AgentSnapshot;
 
@@ -52,7 +52,15 @@ impl PrimaryReport {
                     at_seconds: it.cause.at_seconds,
                 },
             });
-        statements.collect()
+        let mut statements: Vec<_> = statements.collect();
+        // The agent forgets old statements, which the archiver may not have recorded yet.
+        let mut conditions = previous.conditions.iter();
+        if conditions.any(|it| it.type_ == api::ARCHIVING && it.status != "True") {
+            let all = previous.unreproducible_statements.iter();
+            let forgotten = all.filter(|it| !statements.contains(it)).cloned();
+            statements.extend(forgotten.reduce(merge));
+        }
+        statements
     }
 
     /// The start of the last comparison, if it proves that all instances were equal.
@@ -63,6 +71,23 @@ impl PrimaryReport {
         let last = state.last.as_ref()?;
         (last.skipped.is_empty() && covers_all_instances(observed, &last.equal))
             .then(|| started_at(last))
+    }
+}
+
+/// One entry that covers both, so that the status stays small during a long outage of the store.
+fn merge(
+    first: api::UnreproducibleStatement,
+    second: api::UnreproducibleStatement,
+) -> api::UnreproducibleStatement {
+    let causes = [first.cause, second.cause];
+    let gtids = causes.iter().filter_map(|it| it.gtid.parse().ok());
+    let gtids = gtids.fold(GtidSet::default(), |all, it| all.union(&it));
+    api::UnreproducibleStatement {
+        object: "several tables".to_owned(),
+        cause: api::LoggedCauseRecord {
+            gtid: without_gaps(&gtids).to_string(),
+            at_seconds: causes[0].at_seconds.min(causes[1].at_seconds),
+        },
     }
 }
 
@@ -235,9 +260,32 @@ pub(super) fn command(observed: &Observed, subcommand: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
     use wire::comparison::{Estimate, Progress};
 
     use super::*;
+
+    #[test]
+    fn forgotten_statements_stay_until_the_archiver_works() {
+        let server = Uuid::from_bytes([1; 16]);
+        let statement = |object: &str, numbers: &str, at: u64| {
+            let cause = json!({"gtid": format!("{server}:{numbers}"), "atSeconds": at});
+            json!({"object": object, "cause": cause})
+        };
+        let merged = json!([statement("several tables", "3-9", 10)]);
+        for (archiving, expected) in [("False", merged), ("True", json!([]))] {
+            let previous = json!({
+                "conditions": [{
+                    "type": "Archiving", "status": archiving, "reason": "Any", "message": "",
+                    "lastTransitionTime": "2026-01-01T00:00:00Z",
+                }],
+                "unreproducibleStatements": [statement("b", "9", 20), statement("a", "3", 10)],
+            });
+            let previous = serde_json::from_value(previous).unwrap();
+            let kept = PrimaryReport::Current(Box::default()).unreproducible(&previous);
+            assert_eq!(json!(kept), expected);
+        }
+    }
 
     #[test]
     fn only_a_recent_and_complete_comparison_of_all_instances_is_a_proof() {
