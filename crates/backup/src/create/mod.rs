@@ -193,6 +193,12 @@ impl<'a> BackupJob<'a> {
             None
         };
         server.shut_down().await?;
+        // A replay begins at `start`, so it could not fill an earlier gap.
+        let missing = start.before.subtract(&gtids);
+        if !missing.is_empty() {
+            let message = format!("the clone of {donor} lacks the archived transactions {missing}");
+            return Err(BackupError::other("CloneFailed", message));
+        }
         self.reject_errant(donor, &gtids).await?;
         let unique = uuid::Uuid::new_v4().as_fields().0;
         let archive_end = self.wait_for_archive(&gtids).await?;
