@@ -163,6 +163,19 @@ impl<'a> Database<'a> {
         self.primary.query_value(&format!("SELECT @@GLOBAL.{name}"))
     }
 
+    /// The number of received transactions that each replica has yet to apply.
+    pub(super) fn backlogs(&mut self) -> Result<Vec<u128>, HarnessError> {
+        let query = "SELECT GTID_SUBTRACT(received_transaction_set, @@GLOBAL.gtid_executed) \
+             FROM performance_schema.replication_connection_status";
+        let primary = primary_pod(self.harness, self.name)?;
+        let mut backlogs = Vec::new();
+        for (_, session) in self.instances.iter_mut().filter(|it| it.0 != primary) {
+            let unapplied = session.query_value(query)?.parse::<gtid::GtidSet>();
+            backlogs.extend(unapplied.map(|it| it.count()));
+        }
+        Ok(backlogs)
+    }
+
     /// Waits for the replicas, then makes assignments such as `a=1` on every instance.
     pub(super) fn set_variables(
         &mut self,

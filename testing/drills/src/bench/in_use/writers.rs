@@ -123,6 +123,7 @@ impl Benchmark<'_> {
         let gap = format_gap(light);
         terminal.log(&format!("result: {variant}: failover, light load: {gap}"));
 
+        let mut database = Database::connect(self.harness, self.name, &self.account)?;
         let load = self.start_load(variant, WRITERS, self.options.seconds, terminal)?;
         for pod in self.harness.pods(self.name)? {
             let pod = pod.name_any();
@@ -130,6 +131,9 @@ impl Benchmark<'_> {
             let used = processes.mysqld_pid().map_or("–".to_owned(), memory);
             terminal.log(&format!("result: {variant}: mysqld of {pod}: {used}"));
         }
+        let backlogs = database.backlogs()?;
+        drop(database);
+        terminal.log(&format!("result: {variant}: unapplied: {backlogs:?}"));
         let busy = measure_gap(play, &Fault::ForceDeletePod, terminal)?;
         // The fault waits for a Healthy cluster, so lag can postpone it.
         let seconds = load.rates()?.iter().filter(|it| **it > 0).count();
