@@ -5,21 +5,20 @@ use std::{sync::Arc, time::Duration};
 
 use gtid::GtidSet;
 use katazuke_core::observed::{ReplicationError, ReplicationErrorKind};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use wire::{CommandOutcome, JobKind, ReceiverState};
 
 use super::replicate::start_thread;
 use crate::error::CommandError;
 use crate::operations::{CommandSession, require_running};
 use crate::sql::accounts::kill_clients;
-use crate::sql::applier::{changed_rows, is_applied_within};
+use crate::sql::applier::changed_rows;
 use crate::state::Agent;
 use crate::util::lock;
 
 /// How long to wait before replying and continuing in the background.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(300);
-/// The wait ends early when the backlog is applied. Frequent polls would take CPU from the applier.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// After this long without progress, a client is assumed to hold a lock.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// Every change of the job's stage causes a status update.
@@ -42,9 +41,8 @@ pub(crate) async fn catch_up(agent: &Arc<Agent>) -> Result<CommandOutcome, Comma
     let receiver = loop {
         match poll_applier(&mut context).await? {
             ApplierProgress::Applied => return Ok(CommandOutcome::Done),
-            ApplierProgress::Behind { missing, .. } if Instant::now() < deadline => {
-                is_applied_within(&mut context.session, &missing.to_string(), POLL_INTERVAL)
-                    .await?;
+            ApplierProgress::Behind { .. } if Instant::now() < deadline => {
+                sleep(POLL_INTERVAL).await;
             }
             ApplierProgress::Behind { receiver, .. } => break receiver,
         }
@@ -148,6 +146,7 @@ async fn wait_until_applied(
             kill_clients(&mut context.session).await?;
             last_progress = Instant::now();
         }
-        is_applied_within(&mut context.session, &before.to_string(), POLL_INTERVAL).await?;
+        drop(context);
+        sleep(POLL_INTERVAL).await;
     }
 }

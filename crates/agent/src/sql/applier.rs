@@ -32,25 +32,16 @@ pub(crate) async fn is_busy(session: &mut Session, patience: Duration) -> Result
         if applying.is_empty() {
             break;
         }
-        if !is_applied_within(session, &applying.join(","), patience).await? {
+        let wait = format!(
+            "SELECT WAIT_FOR_EXECUTED_GTID_SET({}, {}) AS timed_out",
+            quote::literal(&applying.join(",")),
+            patience.as_secs_f64()
+        );
+        if first_text(&session.query(&wait).await?, "timed_out").as_deref() != Some("0") {
             return Ok(true);
         }
     }
     Ok(false)
-}
-
-/// Returns as soon as `gtids` are applied. A `limit` of zero would mean no limit.
-pub(crate) async fn is_applied_within(
-    session: &mut Session,
-    gtids: &str,
-    limit: Duration,
-) -> Result<bool, SqlError> {
-    let wait = format!(
-        "SELECT WAIT_FOR_EXECUTED_GTID_SET({}, {}) AS timed_out",
-        quote::literal(gtids),
-        limit.as_secs_f64()
-    );
-    Ok(first_text(&session.query(&wait).await?, "timed_out").as_deref() == Some("0"))
 }
 
 /// Kills the applier's threads. Their transactions are rolled back, and stay in the relay log.

@@ -9,8 +9,8 @@ use wire::{MysqldState, PeerReplicaStatus, PeerStatus, PeerStatusRequest, Volume
 
 use crate::commands::require_own_cluster;
 use crate::error::CommandError;
-use crate::sql::applier::is_applied_within;
-use crate::sql::session::Session;
+use crate::sql::quote;
+use crate::sql::session::{Session, first_text};
 use crate::state::Agent;
 
 /// Below the statement timeout.
@@ -41,9 +41,13 @@ async fn wait_until_applied(agent: &Agent, gtids: &GtidSet, milliseconds: u64) -
     };
     // Zero would mean no limit.
     let limit = Duration::from_millis(milliseconds.clamp(1, WAIT_MILLISECONDS_MAX));
-    let session = &mut Session::lazy(running.login.clone());
-    match is_applied_within(session, &gtids.to_string(), limit).await {
-        Ok(is_applied) => Some(is_applied),
+    let query = format!(
+        "SELECT WAIT_FOR_EXECUTED_GTID_SET({}, {}) AS timed_out",
+        quote::literal(&gtids.to_string()),
+        limit.as_secs_f64()
+    );
+    match Session::lazy(running.login.clone()).query(&query).await {
+        Ok(rows) => first_text(&rows, "timed_out").map(|timed_out| timed_out == "0"),
         Err(error) => {
             tracing::warn!(%error, "failed to wait for the primary's transactions");
             None
