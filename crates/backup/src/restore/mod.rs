@@ -6,6 +6,7 @@
 pub(crate) mod build;
 pub(crate) mod finish;
 pub(crate) mod locate;
+mod overtaken;
 pub(crate) mod plan;
 mod relay_logs;
 mod replay;

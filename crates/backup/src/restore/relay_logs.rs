@@ -10,6 +10,7 @@ use std::{
 use gtid::GtidSet;
 use jiff::Timestamp;
 
+use super::overtaken;
 use crate::binlog::{LogReader, Transaction};
 
 /// The relay logs of one batch, and what the replay has consumed so far.
@@ -35,7 +36,7 @@ pub(super) struct Batch {
     pub(super) files: Vec<PathBuf>,
     /// The transactions in `files`.
     pub(super) written: GtidSet,
-    /// The transactions that changed only MEMORY tables and were left out.
+    /// The transactions that were left out: [`overtaken`] ones, and changes of only MEMORY tables.
     pub(super) skipped: GtidSet,
 }
 
@@ -48,7 +49,13 @@ impl RelayLogs {
         }
     }
 
-    pub(super) fn append(&mut self, input: &mut dyn Read, source: String) -> io::Result<()> {
+    /// `ahead` are the backup's transactions in this segment and later ones.
+    pub(super) fn append(
+        &mut self,
+        input: &mut dyn Read,
+        source: String,
+        mut ahead: GtidSet,
+    ) -> io::Result<()> {
         let mut reader = LogReader::open(input)?;
         let mut file = match self.current.take() {
             Some((current, file)) if current == source => file,
@@ -62,10 +69,15 @@ impl RelayLogs {
             }
         };
         while let Some(transaction) = reader.next_transaction()? {
-            if self.wanted.contains_gtid(&transaction.gtid) {
-                self.write(&mut reader, transaction, &mut file)?;
-            } else {
+            if !self.wanted.contains_gtid(&transaction.gtid) {
                 reader.copy(&transaction, &mut io::sink())?;
+                let mut passed = GtidSet::default();
+                passed.insert(transaction.gtid);
+                ahead = ahead.subtract(&passed);
+            } else if overtaken::is_candidate(&transaction, &ahead) {
+                self.write_unless_statement(&mut reader, transaction, &mut file)?;
+            } else {
+                self.write(&mut reader, transaction, &mut file)?;
             }
         }
         file.flush()?;
@@ -73,6 +85,24 @@ impl RelayLogs {
         self.wanted = self.wanted.subtract(&read);
         self.current = Some((source, file));
         Ok(())
+    }
+
+    fn write_unless_statement(
+        &mut self,
+        reader: &mut LogReader<impl Read>,
+        transaction: Transaction,
+        file: &mut BufWriter<File>,
+    ) -> io::Result<()> {
+        let mut events = Vec::new();
+        reader.copy(&transaction, &mut events)?;
+        if overtaken::is_statement(&reader.preamble, &events)? {
+            tracing::info!(gtid = %transaction.gtid, "skipped a statement that precedes the backup");
+            self.batch.skipped.insert(transaction.gtid);
+            return Ok(());
+        }
+        let mut buffered = LogReader::open(reader.preamble.as_slice().chain(events.as_slice()))?;
+        buffered.next_transaction()?;
+        self.write(&mut buffered, transaction, file)
     }
 
     fn write(

@@ -90,9 +90,10 @@ pub(super) async fn replay(
         let key = segment_key(segment.header.sequence);
         let operation = format!("write the relay log for segment {key}");
         let started = Instant::now();
+        let ahead = build.backup.gtids.subtract(&segment.header.before);
         let content = segment.into_pieces(build.store);
         logs = pieces::decompress(content, &operation, move |input| {
-            logs.append(input, body.source).map(|()| logs)
+            logs.append(input, body.source, ahead).map(|()| logs)
         })
         .await?;
         effort.log_time += started.elapsed();
