@@ -18,6 +18,9 @@ const PROOF_SECONDS_MIN: u64 = 24 * 3600;
 /// A comparison that has not advanced for this long has stalled.
 const STALL_SECONDS: u64 = 6 * 3600;
 
+/// Further ones are merged, which also marks the restores between them as inexact.
+const FORGOTTEN_STATEMENTS_MAX: usize = 64;
+
 /// What the primary's agent knows.
 pub(in crate::cluster::ha) enum PrimaryReport {
     Unreachable,
@@ -58,6 +61,8 @@ impl PrimaryReport {
         if conditions.any(|it| it.type_ == api::ARCHIVING && it.status != "True") {
             let all = previous.unreproducible_statements.iter();
             let forgotten = all.filter(|it| !statements.contains(it)).cloned();
+            let mut forgotten = forgotten.collect::<Vec<_>>().into_iter();
+            statements.extend(forgotten.by_ref().take(FORGOTTEN_STATEMENTS_MAX));
             statements.extend(forgotten.reduce(merge));
         }
         statements
@@ -272,14 +277,16 @@ mod tests {
             let cause = json!({"gtid": format!("{server}:{numbers}"), "atSeconds": at});
             json!({"object": object, "cause": cause})
         };
-        let merged = json!([statement("several tables", "3-9", 10)]);
+        let mut all = vec![statement("c", "20", 30); FORGOTTEN_STATEMENTS_MAX];
+        let merged = json!([all.clone(), vec![statement("several tables", "3-9", 10)]].concat());
+        all.extend([statement("b", "9", 20), statement("a", "3", 10)]);
         for (archiving, expected) in [("False", merged), ("True", json!([]))] {
             let previous = json!({
                 "conditions": [{
                     "type": "Archiving", "status": archiving, "reason": "Any", "message": "",
                     "lastTransitionTime": "2026-01-01T00:00:00Z",
                 }],
-                "unreproducibleStatements": [statement("b", "9", 20), statement("a", "3", 10)],
+                "unreproducibleStatements": all,
             });
             let previous = serde_json::from_value(previous).unwrap();
             let kept = PrimaryReport::Current(Box::default()).unreproducible(&previous);
