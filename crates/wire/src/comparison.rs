@@ -187,7 +187,7 @@ pub struct UnreproducibleStatement {
     pub cause: LoggedCause,
 }
 
-/// Keeps the text of a set short, however many statements it covers.
+/// Adds the numbers between each origin's lowest and highest.
 pub fn without_gaps(set: &GtidSet) -> GtidSet {
     let mut filled = set.clone();
     for ((uuid, tag, interval), next) in set.intervals().zip(set.intervals().skip(1)) {

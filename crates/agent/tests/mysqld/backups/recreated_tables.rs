@@ -1,12 +1,12 @@
-//! Backups of tables that are dropped and created again, around a crash and during the clone.
+//! Clones of tables that are dropped and created again, around a crash and during the clone.
 
 use std::cell::Cell;
 
-use backup::Progress;
-use mysql_async::prelude::Queryable;
-use wire::Command;
+use mysql_async::{Conn, prelude::Queryable};
+use wire::{Command, VolumeState};
 
 use super::{select, start_archiving};
+use crate::no_op_transactions::wait_until_applied;
 use crate::tier::Cluster;
 use crate::tier::backup::wait_until;
 use crate::tier::writers::{start_writers, wait_for_writes};
@@ -56,31 +56,70 @@ async fn each_backup_equals_the_replay_of_its_predecessor() {
 
 /// As in the load of a dump, each DROP finds nothing. Views are created faster than tables, so more
 /// of them fall into the last moment of the clone.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_conditional_drop_during_the_clone_is_not_replayed_late() {
-    let (cluster, backups, archiver) = start_archiving(1).await;
-    let progress = Progress::default();
-    let stages = progress.subscribe();
-    let backup = backups.try_create(&cluster, &[0], &["--name=first"], &progress);
-    let load = async |writer: u8| {
+async fn create_views_during(cluster: &Cluster, clone: impl Future<Output = ()>) {
+    let is_cloning = async || {
+        let query = "SELECT 1 FROM information_schema.processlist WHERE command = 'clone'";
+        !select::<u8>(cluster, query).await.is_empty()
+    };
+    let is_done = Cell::new(false);
+    let write = async |writer: u8| {
         let mut client = cluster.instances[0].client().await.unwrap();
-        wait_until("the clone", async || {
-            let query = "SELECT 1 FROM information_schema.processlist WHERE command = 'clone'";
-            !select::<u8>(&cluster, query).await.is_empty()
-        })
-        .await;
-        for number in (0..5000).take_while(|_| stages.borrow().stage == "Cloning") {
+        for number in (0..5000).take_while(|_| !is_done.get()) {
             let name = format!("v{writer}_{number}");
             let ddl = format!("DROP VIEW IF EXISTS {name}; CREATE VIEW {name} AS SELECT 1");
             client.query_drop(ddl).await.unwrap();
         }
     };
-    let (summary, ..) = tokio::join!(backup, load(0), load(1), load(2), load(3));
-    summary.unwrap();
+    let stop = async {
+        wait_until("the end of the clone", async || !is_cloning().await).await;
+        is_done.set(true);
+    };
+    let load = async {
+        wait_until("the clone", async || is_cloning().await).await;
+        tokio::join!(stop, write(0), write(1), write(2), write(3));
+    };
+    tokio::join!(clone, load);
+}
+
+async fn assert_has_all_views(original: &Cluster, mut copy: Conn) {
+    let mut lost: Vec<String> = select(original, "SHOW TABLES FROM shop").await;
+    assert!(lost.contains(&"v0_0".to_owned()));
+    let copied: Vec<String> = copy.query("SHOW TABLES FROM shop").await.unwrap();
+    lost.retain(|it| !copied.contains(it));
+    assert_eq!(lost, [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_repeats_no_drop_from_the_time_of_its_clone() {
+    let (cluster, backups, archiver) = start_archiving(1).await;
+    let backup = async {
+        backups.create(&cluster, &[0], &["--name=first"]).await;
+    };
+    Box::pin(create_views_during(&cluster, backup)).await;
     archiver.stop().await;
     let (restored, _) = backups.restore(&[]).await;
-    let mut lost: Vec<String> = select(&cluster, "SHOW TABLES FROM shop").await;
-    let tables: Vec<String> = select(&restored, "SHOW TABLES FROM shop").await;
-    lost.retain(|it| !tables.contains(it));
-    assert_eq!(lost, [""; 0]);
+    let copy = restored.instances[0].admin_client().await.unwrap();
+    assert_has_all_views(&cluster, copy).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_repeats_no_drop_from_the_time_of_its_clone() {
+    let cluster = Cluster::start_empty(2).await;
+    cluster.bootstrap().await;
+    cluster.enable_writes(0, 0).await;
+    cluster.execute(0, Command::EnsureApp).await;
+    let clone = async {
+        let donor = cluster.endpoint(0).await;
+        cluster.send(1, Command::Clone { donor }).await;
+        cluster.join(1, 0).await;
+    };
+    Box::pin(create_views_during(&cluster, clone)).await;
+    wait_until_applied(&cluster, 1, 0).await;
+    let copy = cluster.instances[1].admin_client().await.unwrap();
+    assert_has_all_views(&cluster, copy).await;
+
+    let VolumeState::Data { on_disk } = cluster.stop(1).await.volume else {
+        panic!("the replica has no data")
+    };
+    assert_eq!(on_disk.binlog, cluster.query_server(0).await.executed);
 }
