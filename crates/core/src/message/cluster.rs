@@ -303,6 +303,11 @@ impl Render for ConditionDetail {
             Self::NoReplica => {
                 "There is no replica to fail over to because spec.replicas is 1.".to_owned()
             }
+            Self::FailoverPossible if are_all_members_marked(observed) => {
+                "A failover would keep every logged transaction, but all semi-sync replicas have \
+                 different data than the primary. See the condition InstancesEqual."
+                    .to_owned()
+            }
             Self::FailoverPossible => {
                 "Enough semi-sync replicas are reachable for a lossless failover.".to_owned()
             }
@@ -379,4 +384,10 @@ fn setting_drift(observed: &Observed, name: &str, drift: &SettingDrift) -> Strin
         "An enforced setting on {name} was changed: {drift}. {action}. {}",
         drift.supported_alternative()
     )
+}
+
+fn are_all_members_marked(observed: &Observed) -> bool {
+    let record = &observed.record;
+    let mut members = record.ackers.iter();
+    !record.ackers.is_empty() && members.all(|it| record.mark(it.ordinal).is_some())
 }

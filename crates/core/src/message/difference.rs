@@ -35,7 +35,8 @@ impl Render for DifferenceReason {
 fn next_step(observed: &Observed, instance: Ordinal, step: RepairStep) -> String {
     match step {
         RepairStep::Start | RepairStep::Running => {
-            "The operator clones it onto a new PVC and retains the old one.".to_owned()
+            "Once a new PVC is bound, the operator clones it onto that PVC and retains the old one."
+                .to_owned()
         }
         RepairStep::AwaitWitness(other) => format!(
             "Its repair waits for {} to apply the same transaction.",
@@ -85,7 +86,8 @@ fn ask(observed: &Observed, instance: Ordinal, question: RepairQuestion) -> Stri
     ) {
         let primary = observed.record.primary_ordinal();
         return format!(
-            "It is not repaired automatically because {cause}. Inspect the rows first. {TRUST_WARNING}{}{}",
+            "It is not repaired automatically because {cause}. Inspect the rows first: a former \
+             primary can have the only copy of unlogged changes. {TRUST_WARNING}{}{}",
             optional(primary.map(|it| trust_offer(observed, it))),
             optional(can_take_over(observed, instance).then(|| trust_offer(observed, instance)))
         );

@@ -148,8 +148,8 @@ fn index_difference(found: &IndexDifference, replicas: &Replicas) -> String {
         _ if found.primary != replicas.primary || names.is_empty() => COMPARE_AGAIN.to_owned(),
         Some(remedy) if names.len() == replicas.members.len() + replicas.missing => format!(
             "An index that is dropped and added is missing meanwhile, so choose a quiet time. To \
-             correct this, run these statements on the primary, then compare the instances \
-             again: {remedy}"
+             correct this, run these statements on the primary, in one session as an \
+             administrator, then compare the instances again: {remedy}"
         ),
         Some(_) | None => format!(
             "To correct this, rebuild the replicas that differ from the primary: {}.",
