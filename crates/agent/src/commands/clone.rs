@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use gtid::GtidSet;
 use mysql_async::{Conn, OptsBuilder, prelude::Queryable};
 use tokio::time::timeout;
 use wire::{CommandOutcome, JobKind, MysqlEndpoint, layout};
@@ -19,7 +20,7 @@ use crate::volume::live_binlog::LiveBinlog;
 const DONOR_QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The LIMIT overrides `sql_select_limit`.
 const DONOR_QUERY: &str = "SELECT @@global.server_uuid, @@global.collation_server, \
-     @@global.character_set_filesystem LIMIT 1";
+     @@global.character_set_filesystem, @@global.gtid_executed LIMIT 1";
 
 pub(crate) fn start_clone(
     agent: &Arc<Agent>,
@@ -54,6 +55,10 @@ async fn run_clone_job(agent: &Agent, instance: &MysqlEndpoint) -> Result<(), Co
         ("cert", layout::TLS_CERT),
         ("key", layout::TLS_KEY),
     ];
+    let (character_sets, executed) = verify_donor(&agent.options, instance).await?;
+    agent
+        .record_store
+        .update(|record| record.before_clone = executed)?;
     let donor = Donor {
         host: instance.host.clone(),
         port: instance.port,
@@ -63,7 +68,7 @@ async fn run_clone_job(agent: &Agent, instance: &MysqlEndpoint) -> Result<(), Co
         tls_files: files
             .map(|(name, file)| (name, agent.options.tls_path(file)))
             .into(),
-        character_sets: verify_donor(&agent.options, instance).await?,
+        character_sets,
         bytes_per_second: None,
     };
     clone_and_install(agent, &donor).await
@@ -72,7 +77,7 @@ async fn run_clone_job(agent: &Agent, instance: &MysqlEndpoint) -> Result<(), Co
 async fn verify_donor(
     options: &Options,
     donor: &MysqlEndpoint,
-) -> Result<CharacterSets, CommandError> {
+) -> Result<(CharacterSets, Option<GtidSet>), CommandError> {
     let login = OptsBuilder::default()
         .ip_or_hostname(donor.host.clone())
         .tcp_port(donor.port)
@@ -82,21 +87,22 @@ async fn verify_donor(
         .ssl_opts(Some(options.client_tls()));
     let query = async {
         let mut conn = Conn::new(login).await?;
-        let row: Option<(String, String, String)> = conn.query_first(DONOR_QUERY).await?;
+        let row: Option<(String, String, String, String)> = conn.query_first(DONOR_QUERY).await?;
         conn.disconnect().await?;
         Ok::<_, mysql_async::Error>(row)
     };
     let donor_name = format!("donor {}:{}", donor.host, donor.port);
-    let (uuid, collation_server, filesystem) = timeout(DONOR_QUERY_TIMEOUT, query)
+    let (uuid, collation_server, filesystem, executed) = timeout(DONOR_QUERY_TIMEOUT, query)
         .await
         .map_err(|_| CommandError::Failed(format!("{donor_name} did not respond")))?
         .map_err(|error| CommandError::Failed(format!("failed to query {donor_name}: {error}")))?
         .unwrap_or_default();
     if uuid == donor.uuid.to_string() {
-        return Ok(CharacterSets {
+        let character_sets = CharacterSets {
             collation_server,
             filesystem,
-        });
+        };
+        return Ok((character_sets, executed.parse().ok()));
     }
     Err(CommandError::Failed(format!(
         "{donor_name} has server UUID {uuid}, expected {}",

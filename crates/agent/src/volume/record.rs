@@ -33,6 +33,9 @@ pub(crate) struct AgentRecord {
     /// before the server state is published.
     #[serde(default)]
     pub(crate) cloned: bool,
+    /// The donor's `gtid_executed` before the clone, until this server first replicates.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) before_clone: Option<GtidSet>,
     /// Transactions that are in the data but in no binlog. After a clone, the first binlog has an
     /// empty Previous_gtids event.
     #[serde(default)]

@@ -24,7 +24,7 @@ pub(super) fn is_candidate(transaction: &Transaction, ahead: &GtidSet) -> bool {
 }
 
 /// Whether the events are one statement without row events. Commits are ordered, so the backup has
-/// its effect. InnoDB rows always come with their GTID, so a transaction with rows is still applied.
+/// its effect. InnoDB rows always come with their GTID, so they are never left out.
 pub(super) fn is_statement(preamble: &[u8], events: &[u8]) -> io::Result<bool> {
     let summary = SummaryReader::open(preamble.chain(events))?.next_summary()?;
     Ok(summary

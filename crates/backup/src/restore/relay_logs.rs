@@ -94,8 +94,9 @@ impl RelayLogs {
         file: &mut BufWriter<File>,
     ) -> io::Result<()> {
         let mut events = Vec::new();
-        reader.copy(&transaction, &mut events)?;
-        if overtaken::is_statement(&reader.preamble, &events)? {
+        let memory_tables = reader.copy_and_find_memory_tables(&transaction, &mut events)?;
+        // A clone has no MEMORY rows, and their table may have been dropped before its end.
+        if memory_tables.is_some() || overtaken::is_statement(&reader.preamble, &events)? {
             tracing::info!(gtid = %transaction.gtid, "skipped a statement that precedes the backup");
             self.batch.skipped.insert(transaction.gtid);
             return Ok(());
