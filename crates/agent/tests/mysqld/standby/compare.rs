@@ -118,6 +118,8 @@ async fn one_changed_bit_in_a_million_rows_is_found_and_remembered() {
     assert!((after.parse::<u32>().unwrap() + 1..=through.parse().unwrap()).contains(&765_432));
 
     let is_found = |link: &SourceLink| matches!(&link.comparison, Some(Comparison::Different { message }) if message.contains(&found));
+    // The published state may still have the preliminary result, which names the same difference.
+    standby.query_server(0).await;
     let before = standby.wait_for_source("the difference", is_found).await;
     // A new comparison would now find no difference.
     corrupt(&standby, flip).await;
