@@ -87,6 +87,12 @@ impl LiveBinlog {
         self.no_ops.to_set().only(uuid)
     }
 
+    /// The number of the newest scanned file that has a transaction without a GTID.
+    pub(crate) fn file_with_anonymous(&self) -> Option<u64> {
+        let affected = self.scans.iter().filter(|(_, scan)| scan.has_anonymous);
+        affected.map(|(path, _)| file_number(path)).max()
+    }
+
     pub(crate) fn cached_scan(&self, path: &Path) -> BinlogScan {
         self.scans.get(path).cloned().unwrap_or_default()
     }

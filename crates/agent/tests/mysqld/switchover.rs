@@ -2,8 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use crate::no_op_transactions::{run_as_admin, wait_until_applied};
 use crate::tier::{
-    Cluster, WAIT_TIMEOUT, received_gtids,
+    Cluster, WAIT_TIMEOUT,
+    backup::wait_until,
+    received_gtids,
     writers::{row_ids, start_writers, wait_for_writes},
 };
 use gtid::GtidSet;
@@ -223,4 +226,48 @@ async fn clean_shutdown_of_writable_primary_marks_epoch_not_strict() {
             server.read_only && server.executed != GtidSet::default()
         })
         .await;
+}
+
+/// The number of binary logs after the newest one with an anonymous transaction.
+async fn files_after_anonymous(client: &mut Conn) -> Option<usize> {
+    let files: Vec<(String, u64, String)> = client.query("SHOW BINARY LOGS").await.unwrap();
+    for (age, (file, ..)) in files.iter().rev().enumerate() {
+        let query = format!("SHOW BINLOG EVENTS IN '{file}'");
+        let events: Vec<(String, u64, String, u64, u64, Vec<u8>)> =
+            client.query(query).await.unwrap();
+        if events.iter().any(|it| it.2 == "Anonymous_Gtid") {
+            return Some(age);
+        }
+    }
+    None
+}
+
+/// Fact 41. The load repeats until the appliers have raced.
+#[tokio::test(flavor = "multi_thread")]
+async fn former_primary_attaches_after_concurrent_flush_privileges() {
+    let cluster = Cluster::start_writable(2).await;
+    cluster.execute(0, Command::SemiSync { k: 0 }).await;
+    let create_accounts = async |session: u32| {
+        let mut client = cluster.instances[0].admin_client().await.unwrap();
+        for number in 0..5 {
+            let user = format!("u{session}_{number}");
+            let sql = format!("CREATE USER {user}; FLUSH PRIVILEGES; FLUSH PRIVILEGES");
+            client.query_drop(sql).await.unwrap();
+        }
+    };
+    let mut replica = cluster.instances[1].admin_client().await.unwrap();
+    let mut first = 0;
+    while files_after_anonymous(&mut replica).await.is_none() {
+        assert!(first < 800, "MySQL logged no anonymous transaction");
+        futures::future::join_all((first..first + 4).map(&create_accounts)).await;
+        wait_until_applied(&cluster, 1, 0).await;
+        first += 4;
+    }
+    wait_until("a rotation", async || {
+        files_after_anonymous(&mut replica).await != Some(0)
+    })
+    .await;
+    cluster.switch_over(0, 1).await;
+    run_as_admin(&cluster, 1, "CREATE DATABASE later").await;
+    wait_until_applied(&cluster, 0, 1).await;
 }

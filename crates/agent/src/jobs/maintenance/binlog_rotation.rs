@@ -1,6 +1,7 @@
 //! Keeps a replica's current binlog small. After a promotion, each dump thread reads from the start
 //! of the file that holds its replica's first missing transaction, and commits wait meanwhile.
 //! Rotating only at the promotion would not help a replica that lacks the last transactions.
+//! A file with an anonymous transaction is rotated at once, because no dump thread can pass it (fact 41).
 
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use crate::jobs::peer_client::request_peer_status;
 use crate::sql::session::{Session, SqlError};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
+use crate::util::lock;
 
 const FILE_BYTES_MAX: u64 = 16 << 20;
 /// Returns a row if a rotation cannot hang. Without source-side semi-sync, no commit waits for an
@@ -31,8 +33,9 @@ pub(super) async fn run(agent: &Agent, running: &RunningMysqld) {
     let mut rotated_file = None;
     let mut on_primary = GtidSet::default();
     loop {
+        let unreadable_file = lock(&running.binlog).file_with_anonymous();
         let due = agent.published.read(|state| {
-            let server = server_to_rotate(state)?;
+            let server = server_to_rotate(state, unreadable_file)?;
             Some((server.binlog_end.file, server.no_op_gtids.clone()))
         });
         // The published position can predate the last rotation.
@@ -61,12 +64,13 @@ pub(super) async fn run(agent: &Agent, running: &RunningMysqld) {
 
 /// The applier must run: a returning server's last two files are the evidence for its rollback
 /// (re-3), and it replicates only after that check. mysqld aborts if it cannot create the next file.
-fn server_to_rotate(state: &AgentState) -> Option<&ServerState> {
+fn server_to_rotate(state: &AgentState, unreadable_file: Option<u64>) -> Option<&ServerState> {
     let MysqldState::Running { server } = &state.mysqld else {
         return None;
     };
     let space = DiskSpace::classify(state.disk.total_bytes, state.disk.free_bytes);
-    let is_due = server.binlog_end.offset > FILE_BYTES_MAX
+    let end = &server.binlog_end;
+    let is_due = (end.offset > FILE_BYTES_MAX || unreadable_file == Some(end.file))
         && server.is_replica()
         && server.replication.as_ref()?.applier
         && !server.semi_sync.enabled

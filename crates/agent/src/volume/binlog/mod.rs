@@ -74,6 +74,9 @@ pub(crate) struct BinlogScan {
     pub(crate) stopped: bool,
     /// End of the last complete transaction, or of the last event outside one.
     pub(crate) complete: u64,
+    /// There is a transaction without a GTID. Not saved, because every start begins a new file.
+    #[serde(skip)]
+    pub(crate) has_anonymous: bool,
     next: u64,
     #[serde(skip)]
     open: Option<OpenTransaction>,
@@ -234,6 +237,7 @@ impl BinlogScan {
                     kind::GTID_TAGGED => Some(parse_tagged_gtid(&body).ok_or_else(damaged)?),
                     _ => None,
                 };
+                self.has_anonymous |= gtid.is_none();
                 self.open = Some(OpenTransaction {
                     gtid,
                     began: false,
