@@ -74,19 +74,22 @@ async fn run_clone_job(agent: &Agent, instance: &MysqlEndpoint) -> Result<(), Co
     clone_and_install(agent, &donor).await
 }
 
+pub(super) fn peer_login(options: &Options, peer: &MysqlEndpoint) -> OptsBuilder {
+    OptsBuilder::default()
+        .ip_or_hostname(peer.host.clone())
+        .tcp_port(peer.port)
+        .user(Some(own_replication_user(options)))
+        .pass(Some(""))
+        .prefer_socket(false)
+        .ssl_opts(Some(options.client_tls()))
+}
+
 async fn verify_donor(
     options: &Options,
     donor: &MysqlEndpoint,
 ) -> Result<(CharacterSets, Option<GtidSet>), CommandError> {
-    let login = OptsBuilder::default()
-        .ip_or_hostname(donor.host.clone())
-        .tcp_port(donor.port)
-        .user(Some(own_replication_user(options)))
-        .pass(Some(""))
-        .prefer_socket(false)
-        .ssl_opts(Some(options.client_tls()));
     let query = async {
-        let mut conn = Conn::new(login).await?;
+        let mut conn = Conn::new(peer_login(options, donor)).await?;
         let row: Option<(String, String, String, String)> = conn.query_first(DONOR_QUERY).await?;
         conn.disconnect().await?;
         Ok::<_, mysql_async::Error>(row)

@@ -97,7 +97,7 @@ pub(crate) async fn start_replication(
         set_acks(context, acks).await?;
         start_thread(context, "IO_THREAD").await?;
     } else {
-        super::clone_gaps::fill(context, &server, source.uuid, within).await?;
+        super::clone_gaps::fill(context, &server, source, within).await?;
         let change = change_source_statement(&context.agent.options, source);
         let statement = format!("{change}, SOURCE_AUTO_POSITION=1");
         context.execute(&statement).await?;

@@ -3,6 +3,7 @@
 pub(crate) mod accounts;
 pub(crate) mod app_account;
 pub(crate) mod applier;
+pub(crate) mod binlog_dump;
 pub(crate) mod catalog;
 pub(crate) mod connection_reserve;
 pub(crate) mod definition_changes;

@@ -3,15 +3,11 @@
 
 use std::{fs, io, path::Path, time::Duration};
 
-use futures::TryStreamExt;
 use gtid::{Gtid, GtidSet, Uuid};
 use katazuke_core::replication::source_history::{SourceGtids, SourceHistory, Witness};
-use mysql_async::{
-    BinlogStreamRequest, Conn, GnoInterval, Sid,
-    binlog::{
-        BinlogVersion, EventType,
-        events::{Event, FormatDescriptionEvent, GtidEvent},
-    },
+use mysql_async::binlog::{
+    BinlogVersion,
+    events::{Event, FormatDescriptionEvent},
 };
 use tokio::time::timeout;
 use wire::layout::BINLOG_BASENAME;
@@ -20,6 +16,7 @@ use super::source::{Source, SourceSession};
 use super::source_state::query_gtids;
 use crate::error::{CommandError, failed_to, run_blocking};
 use crate::options::Options;
+use crate::sql::binlog_dump::{parse_witness, read_until};
 use crate::volume::binlog::last_transaction::read_last_gtid_event;
 use crate::volume::durable;
 use crate::volume::on_disk::read_log_index;
@@ -111,18 +108,6 @@ fn last_logged(datadir: &Path, origins: &[Uuid]) -> io::Result<Option<Witness>> 
     Ok(None)
 }
 
-fn parse_witness(event: &Event) -> io::Result<Witness> {
-    let event: GtidEvent = event.read_event()?;
-    let tag = event
-        .tag()
-        .map(|tag| tag.as_str().parse())
-        .transpose()
-        .map_err(io::Error::other)?;
-    let gtid = Gtid::new(Uuid::from_bytes(event.sid()), tag, event.gno())
-        .ok_or_else(|| io::Error::other("a GTID event has an invalid number"))?;
-    Ok(Witness::new(gtid, event.original_commit_timestamp()))
-}
-
 /// Reads one transaction's GTID event from the source. Its other events, which can be large, are
 /// not read.
 async fn look_up(
@@ -130,27 +115,10 @@ async fn look_up(
     gtids: &SourceGtids,
     wanted: &GtidSet,
 ) -> Result<Option<Witness>, CommandError> {
-    // The source ends another dump with the same UUID, and lists replicas by their server ID.
-    // Other operators read that as a signed integer.
-    let reader = uuid::Uuid::new_v4();
-    let server_id = reader.as_fields().0 >> 2 | 1 << 30;
-    let request = BinlogStreamRequest::new(server_id)
-        .with_non_blocking()
-        .with_gtid()
-        .with_gtid_set(to_sids(&gtids.logged().subtract(wanted)));
     let read = async {
-        let identify = format!("SET @replica_uuid='{reader}', @slave_uuid='{reader}'");
-        let conn = Conn::new(source.client_options().init(vec![identify])).await?;
-        let mut stream = conn.get_binlog_stream(request).await?;
-        while let Some(event) = stream.try_next().await? {
-            let kind = event.header().event_type();
-            if let Ok(EventType::GTID_EVENT | EventType::GTID_TAGGED_LOG_EVENT) = kind {
-                // The server may already have closed the connection.
-                drop(stream.close().await);
-                return Ok(Some(parse_witness(&event)?).filter(|it| it.gtid == *wanted));
-            }
-        }
-        Ok::<_, mysql_async::Error>(None)
+        let skipped = gtids.logged().subtract(wanted);
+        let first = read_until(source.client_options(), &skipped, |_| true).await?;
+        Ok::<_, mysql_async::Error>(first.filter(|it| it.gtid == *wanted))
     };
     let cause = match timeout(LOOKUP_TIMEOUT, read).await {
         Ok(Ok(witness)) => return Ok(witness),
@@ -160,21 +128,4 @@ async fn look_up(
     Err(CommandError::Failed(format!(
         "failed to read transaction {wanted} from the source's binary log: {cause}"
     )))
-}
-
-fn to_sids(gtids: &GtidSet) -> Vec<Sid<'static>> {
-    let intervals: Vec<_> = gtids.intervals().collect();
-    let to_sid = |group: &[(Uuid, Option<&gtid::Tag>, gtid::Interval)]| {
-        let (uuid, tag, _) = group.first()?;
-        let ranges = group
-            .iter()
-            .map(|(.., it)| GnoInterval::new(it.first(), it.last() + 1));
-        let sid = Sid::new(*uuid.as_bytes()).with_intervals(ranges.collect());
-        Some(match tag {
-            Some(tag) => sid.with_tag(tag.as_str().to_owned().try_into().ok()?),
-            None => sid,
-        })
-    };
-    let groups = intervals.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1));
-    groups.filter_map(to_sid).collect()
 }

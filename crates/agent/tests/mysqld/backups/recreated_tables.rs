@@ -6,7 +6,7 @@ use mysql_async::{Conn, prelude::Queryable};
 use wire::{Command, VolumeState};
 
 use super::{select, start_archiving};
-use crate::no_op_transactions::wait_until_applied;
+use crate::no_op_transactions::{run_as_admin, wait_until_applied};
 use crate::tier::Cluster;
 use crate::tier::backup::wait_until;
 use crate::tier::writers::{start_writers, wait_for_writes};
@@ -55,7 +55,7 @@ async fn each_backup_equals_the_replay_of_its_predecessor() {
 }
 
 /// As in the load of a dump, each DROP finds nothing. Views are created faster than tables, so more
-/// of them fall into the last moment of the clone.
+/// of them fall into the last moment of the clone. The GTIDs are foreign, as on a standby.
 async fn create_views_during(cluster: &Cluster, clone: impl Future<Output = ()>) {
     let is_cloning = async || {
         let query = "SELECT 1 FROM information_schema.processlist WHERE command = 'clone'";
@@ -63,10 +63,13 @@ async fn create_views_during(cluster: &Cluster, clone: impl Future<Output = ()>)
     };
     let is_done = Cell::new(false);
     let write = async |writer: u8| {
-        let mut client = cluster.instances[0].client().await.unwrap();
+        let mut client = cluster.instances[0].admin_client().await.unwrap();
         for number in (0..5000).take_while(|_| !is_done.get()) {
-            let name = format!("v{writer}_{number}");
-            let ddl = format!("DROP VIEW IF EXISTS {name}; CREATE VIEW {name} AS SELECT 1");
+            let name = format!("shop.v{writer}_{number}");
+            let [first, second] = [2, 3].map(|it| gtid_next(writer, 2 * number + it));
+            let ddl = format!(
+                "{first}; DROP VIEW IF EXISTS {name}; {second}; CREATE VIEW {name} AS SELECT 1"
+            );
             client.query_drop(ddl).await.unwrap();
         }
     };
@@ -79,6 +82,16 @@ async fn create_views_during(cluster: &Cluster, clone: impl Future<Output = ()>)
         tokio::join!(stop, write(0), write(1), write(2), write(3));
     };
     tokio::join!(clone, load);
+    // A gap that is not in the clone, although its number is lower.
+    let late = format!("{}; CREATE VIEW shop.late AS SELECT 1", gtid_next(0, 1));
+    run_as_admin(cluster, 0, &late).await;
+}
+
+fn gtid_next(writer: u8, number: u32) -> String {
+    format!(
+        "SET gtid_next='{}:{number}'",
+        gtid::Uuid::from_bytes([writer + 1; 16])
+    )
 }
 
 async fn assert_has_all_views(original: &Cluster, mut copy: Conn) {
@@ -111,9 +124,9 @@ async fn a_replica_repeats_no_drop_from_the_time_of_its_clone() {
     let clone = async {
         let donor = cluster.endpoint(0).await;
         cluster.send(1, Command::Clone { donor }).await;
-        cluster.join(1, 0).await;
     };
     Box::pin(create_views_during(&cluster, clone)).await;
+    cluster.join(1, 0).await;
     wait_until_applied(&cluster, 1, 0).await;
     let copy = cluster.instances[1].admin_client().await.unwrap();
     assert_has_all_views(&cluster, copy).await;
