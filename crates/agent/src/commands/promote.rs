@@ -10,11 +10,13 @@ use gtid::GtidSet;
 use wire::{CommandOutcome, ServerState};
 
 use crate::error::CommandError;
+use crate::jobs::maintenance::binlog_rotation;
 use crate::operations::replication::{ensure_receiver_stopped, stop_applier};
 use crate::operations::{CommandSession, peer_accounts, renew_incarnation};
 use crate::sql::accounts::is_replication_user;
 use crate::sql::applier;
 use crate::sql::session::column_texts;
+use crate::util::lock;
 
 const WORKER_PATIENCE: Duration = Duration::from_millis(10);
 
@@ -36,8 +38,13 @@ pub(crate) async fn promote(
             "required transactions are not applied yet: {missing}"
         )));
     }
+    let file = server.binlog_end.file;
     if server.replication.is_some() {
         reset_replication(context, server).await?;
+    }
+    // The background rotation needs a running applier. No replica could start in this file (fact 41).
+    if lock(&context.running.binlog).file_with_anonymous() == Some(file) {
+        binlog_rotation::rotate(context.running, &mut context.session).await?;
     }
     // Only now, because an account change waits for the applier, which may itself be waiting for the
     // rest of a transaction. No acknowledgement counts before writes are enabled.

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use crate::no_op_transactions::{run_as_admin, wait_until_applied};
 use crate::tier::{
     Cluster, WAIT_TIMEOUT,
-    backup::wait_until,
+    backup::{Backups, wait_until},
     received_gtids,
     writers::{row_ids, start_writers, wait_for_writes},
 };
@@ -247,6 +247,11 @@ async fn files_after_anonymous(client: &mut Conn) -> Option<usize> {
 async fn former_primary_attaches_after_concurrent_flush_privileges() {
     let cluster = Cluster::start_writable(2).await;
     cluster.execute(0, Command::SemiSync { k: 0 }).await;
+    let backups = Backups::new().await;
+    backups.route_to(&cluster, 0);
+    let archiver = backups.start_archiver(&cluster);
+    archiver.wait_for_round().await;
+    archiver.stop().await;
     let create_accounts = async |session: u32| {
         let mut client = cluster.instances[0].admin_client().await.unwrap();
         for number in 0..5 {
@@ -270,4 +275,9 @@ async fn former_primary_attaches_after_concurrent_flush_privileges() {
     cluster.switch_over(0, 1).await;
     run_as_admin(&cluster, 1, "CREATE DATABASE later").await;
     wait_until_applied(&cluster, 0, 1).await;
+
+    // An archiver that is behind needs the unreadable file, and turns to the other instance.
+    backups.route_to(&cluster, 1);
+    let archived = backups.start_archiver(&cluster).wait_for_round().await;
+    assert_eq!(archived, cluster.query_server(1).await.executed);
 }

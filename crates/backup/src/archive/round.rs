@@ -154,12 +154,26 @@ impl<'a> Archiver<'a> {
         let keys = cipher.inspect_err(|_| self.link = None)?.key_names();
         let complete_until = self.source.complete_until(primary);
         let step = next_step(self.tail.end(), primary, complete_until);
-        if !matches!(step, Step::FetchPurged(_)) {
+        if !matches!(step, Step::FetchPurged(_) | Step::Copy(_)) {
             self.purged_since = None;
         }
         match step {
             Step::WaitForWritablePrimary => Err(self.not_writable()),
-            Step::Copy(wanted) => self.catch_up(primary, &wanted, complete_until).await,
+            Step::Copy(wanted) => match self.catch_up(primary, &wanted, complete_until).await {
+                // No dump passes such a transaction (fact 41), so its file is as good as purged.
+                Err(error) if error.to_string().contains("anonymous transaction") => {
+                    self.tail.publish_open(None).await?;
+                    let unreadable = InstanceState {
+                        purged: primary.executed.clone(),
+                        ..primary.clone()
+                    };
+                    self.fetch_purged(&unreadable, wanted).await.map(|()| None)
+                }
+                outcome => {
+                    self.purged_since = None;
+                    outcome
+                }
+            },
             // The other steps apply only once the open segment is published.
             _ if self.tail.has_open_segment() => Ok(None),
             // The status and the Jobs learn of new keys from the newest segment.
@@ -265,6 +279,7 @@ impl<'a> Archiver<'a> {
             return Err(error);
         }
         tracing::error!(%purged, "transactions were purged before they were archived");
+        self.purged_since = None;
         let gap = gap_after(&self.end(), primary);
         self.tail.publish_empty(gap).await
     }

@@ -173,7 +173,7 @@ fn replica_state(observed: &Observed, instance: Ordinal, state: &ReplicaState) -
         }
         ReplicaState::NeedsAttach => "is waiting for replication from the primary to be started.",
         ReplicaState::BeyondBinlogs(error) => &format!(
-            "needs binary logs that the primary has purged, so it cannot replicate. Error: {} {}",
+            "needs binary logs that the primary can no longer send, so it cannot replicate. Error: {} {}",
             terminated(error),
             reclone(observed, instance)
         ),

@@ -15,6 +15,8 @@ pub struct ReplicationError {
 pub enum ReplicationErrorKind {
     /// ER_SERVER_SOURCE_FATAL_ERROR_READING_BINLOG: the source has purged the required binlogs.
     BinlogsPurged,
+    /// The same error for a binlog that no replica can pass (fact 41).
+    AnonymousTransaction,
     /// CR_SERVER_LOST before the handshake of an accepted connection. An unreachable source (2003),
     /// or one that refuses or closes the connection, gives a different error.
     HandshakeTimeout,
@@ -70,6 +72,9 @@ impl ReplicationError {
         let number = text.split(' ').next().and_then(|word| word.parse().ok());
         let kind = match number {
             Some(13114) if text.contains("purged") => ReplicationErrorKind::BinlogsPurged,
+            Some(13114) if text.contains("anonymous transaction") => {
+                ReplicationErrorKind::AnonymousTransaction
+            }
             Some(2013) if text.contains("waiting for initial communication packet") => {
                 ReplicationErrorKind::HandshakeTimeout
             }

@@ -143,7 +143,7 @@ fn prepare_for_writes(
             // A primary that rejects logins can be labeled before it accepts writes.
             steps.send(observed, primary.ordinal, AgentCommand::CloseReads);
         }
-        // Replicas may attach meanwhile, because promotion does not change the binlog. A writable
+        // Replicas may attach meanwhile, because promotion logs no transaction. A writable
         // former primary is killed immediately.
         let others = replica_steps.actions.into_iter();
         steps

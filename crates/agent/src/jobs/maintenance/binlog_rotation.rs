@@ -91,7 +91,10 @@ async fn query_primary_gtids(agent: &Agent) -> Option<GtidSet> {
 }
 
 /// Returns `false` if a rotation is not safe now.
-async fn rotate(running: &RunningMysqld, session: &mut Session) -> Result<bool, SqlError> {
+pub(crate) async fn rotate(
+    running: &RunningMysqld,
+    session: &mut Session,
+) -> Result<bool, SqlError> {
     // Keeps a promotion from enabling semi-sync until the statement has returned.
     let _guard = running.semi_sync_lock.lock().await;
     if session.query(MAY_ROTATE_QUERY).await?.is_empty() {

@@ -2,7 +2,7 @@
 //! neither the others nor polling.
 
 pub(crate) mod accounts;
-mod binlog_rotation;
+pub(crate) mod binlog_rotation;
 pub(crate) mod events;
 mod logins;
 mod postponed_accounts;

@@ -353,7 +353,7 @@ fn classify_detached(
         }
         let replication = server.replication.as_ref();
         return match replication.and_then(|state| state.receiver_error.as_ref()) {
-            Some(error) if error.kind == ReplicationErrorKind::BinlogsPurged => {
+            Some(error) if needs_clone(error.kind, server, source) => {
                 ReplicaState::BeyondBinlogs(error.text.clone())
             }
             Some(_) | None => ReplicaState::NeedsAttach,
@@ -377,6 +377,14 @@ fn classify_detached(
         Err(_) if approved_discard(observed, ordinal, &errant).is_some() => ReplicaState::NeedsKill,
         Err(reason) => errant_unproven(observed, ordinal, errant, reason),
     }
+}
+
+/// A replica that needs only the source's current binlog starts where a clone would, so it retries.
+fn needs_clone(error: ReplicationErrorKind, server: &Server, source: &Server) -> bool {
+    let rotated = source.executed.subtract(&source.last_binlog);
+    error == ReplicationErrorKind::BinlogsPurged
+        || error == ReplicationErrorKind::AnonymousTransaction
+            && !server.received().contains(&rotated)
 }
 
 /// The errant GTIDs of a running replica. Excludes those that the primary may have written or
