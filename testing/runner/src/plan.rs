@@ -29,6 +29,7 @@ const QUICK_AGENT_TESTS: Filters = &[
     "autonomous::killed_primary_resumes_without_operator_or_data_loss",
     "backups::exactness::one_seed",
     "backups::fixture::",
+    "backups::point_in_time::updates_after_a_switchover",
     "backups::search::counts_agree_with_mysqlbinlog",
     "bootstrap::runs_as_unprivileged_user_without_passwd_entry",
     "certificates::",

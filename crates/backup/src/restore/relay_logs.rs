@@ -13,15 +13,14 @@ use jiff::Timestamp;
 use super::overtaken;
 use crate::binlog::{LogReader, Transaction};
 
-/// The relay logs of one batch, and what the replay has consumed so far.
+/// The relay log of one batch, and what the replay has consumed so far.
 #[derive(Default)]
 pub(super) struct RelayLogs {
     directory: PathBuf,
     /// The transactions that have not been read yet.
     pub(super) wanted: GtidSet,
     batch: Batch,
-    /// The newest file and its source. Each source file needs its own relay log, because the
-    /// logical clock restarts there.
+    /// The batch's source file and its relay log.
     current: Option<(String, BufWriter<File>)>,
     pub(super) bytes: u64,
     pub(super) last_commit: Option<Timestamp>,
@@ -30,11 +29,11 @@ pub(super) struct RelayLogs {
     pub(super) memory_tables: BTreeSet<String>,
 }
 
-/// Complete files.
+/// Transactions from one binary log file.
 #[derive(Default)]
 pub(super) struct Batch {
-    pub(super) files: Vec<PathBuf>,
-    /// The transactions in `files`.
+    pub(super) file: Option<PathBuf>,
+    /// The transactions in `file`.
     pub(super) written: GtidSet,
     /// The transactions that were left out: [`overtaken`] ones, and changes of only MEMORY tables.
     pub(super) skipped: GtidSet,
@@ -49,6 +48,14 @@ impl RelayLogs {
         }
     }
 
+    /// Whether the batch can take a segment of this file. Each file has its own logical clock, and an
+    /// applier that continues with a lower one ignores the dependencies of transactions (fact 42).
+    pub(super) fn accepts(&self, source: &str) -> bool {
+        self.current
+            .as_ref()
+            .is_none_or(|(current, _)| current == source)
+    }
+
     /// `ahead` are the backup's transactions in this segment and later ones.
     pub(super) fn append(
         &mut self,
@@ -56,17 +63,15 @@ impl RelayLogs {
         source: String,
         mut ahead: GtidSet,
     ) -> io::Result<()> {
+        debug_assert!(self.accepts(&source));
         let mut reader = LogReader::open(input)?;
-        let mut file = match self.current.take() {
-            Some((current, file)) if current == source => file,
-            Some(_) | None => {
-                let name = format!("relay.{:06}", self.batch.files.len() + 1);
-                let path = self.directory.join(name);
-                let mut file = BufWriter::with_capacity(256 << 10, File::create(&path)?);
-                file.write_all(&reader.preamble)?;
-                self.batch.files.push(path);
-                file
-            }
+        let mut file = if let Some((_, file)) = self.current.take() {
+            file
+        } else {
+            let path = self.batch.file.insert(self.directory.join("relay.000001"));
+            let mut file = BufWriter::with_capacity(256 << 10, File::create(path)?);
+            file.write_all(&reader.preamble)?;
+            file
         };
         while let Some(transaction) = reader.next_transaction()? {
             if !self.wanted.contains_gtid(&transaction.gtid) {
@@ -129,7 +134,7 @@ impl RelayLogs {
         Ok(())
     }
 
-    /// Closes the files. The next ones reuse their names.
+    /// Closes the file. The next one reuses its name.
     pub(super) fn take_batch(&mut self) -> Batch {
         self.current = None;
         self.bytes = 0;

@@ -87,6 +87,10 @@ pub(super) async fn replay(
             Some(server) => server,
             None => running.insert(start_applier(build, &workspace, &mut logs).await?),
         };
+        if !logs.accepts(&body.source) {
+            apply(server, &workspace, &mut logs, &mut effort).await?;
+            applied = total - logs.wanted.count();
+        }
         let key = segment_key(segment.header.sequence);
         let operation = format!("write the relay log for segment {key}");
         let started = Instant::now();
@@ -178,7 +182,7 @@ async fn require_executed(
     )))
 }
 
-/// Applies and deletes the batch's files.
+/// Applies and deletes the batch's file.
 async fn apply(
     server: &mut Server,
     workspace: &Workspace<'_>,
@@ -188,8 +192,7 @@ async fn apply(
     let started = Instant::now();
     effort.log_bytes += logs.bytes;
     let batch = logs.take_batch();
-    let files: Vec<_> = batch.files.iter().map(|it| it.to_string_lossy()).collect();
-    let Some(first) = files.first() else {
+    let Some(file) = batch.file.as_ref().map(|it| it.to_string_lossy()) else {
         return Ok(());
     };
     if !batch.skipped.is_empty() {
@@ -198,11 +201,11 @@ async fn apply(
         server.execute(&statement).await?;
     }
     let index = workspace.relay_dir().join("relay.index");
-    fs::write(&index, files.join("\n") + "\n").map_err(BackupError::file("write", &index))?;
+    fs::write(&index, format!("{file}\n")).map_err(BackupError::file("write", &index))?;
     let configure = format!(
         "CHANGE REPLICATION SOURCE TO SOURCE_HOST='unused.invalid', RELAY_LOG_FILE={}, \
          RELAY_LOG_POS=4",
-        quote::literal(first)
+        quote::literal(&file)
     );
     server.execute(&configure).await?;
     server.execute("START REPLICA SQL_THREAD").await?;

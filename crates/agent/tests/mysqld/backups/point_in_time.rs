@@ -9,7 +9,7 @@ use mysql_async::{BinlogStreamRequest, binlog::events::EventData, prelude::Query
 use wire::{Command, CommandOutcome, MysqldState, VolumeState};
 
 use super::{select, start_archiving};
-use crate::no_op_transactions::run_as_admin;
+use crate::no_op_transactions::{run_as_admin, wait_until_applied};
 use crate::tier::backup::Archiver;
 use crate::tier::writers::{Writers, wait_for_writes};
 use crate::tier::{Cluster, backup::Backups};
@@ -199,5 +199,42 @@ async fn random_points_across_three_failovers_hold_exactly_the_expected_rows() {
         let (rows, gtids) = restored(&backups, &[&argument]).await;
         assert_eq!(rows, expected.collect(), "{argument}");
         assert!(gtids.intersect(&rolled_back).is_empty(), "{gtids}");
+    }
+}
+
+/// Fact 42. The archive continues in the middle of the new primary's file, whose logical clock is lower.
+#[tokio::test(flavor = "multi_thread")]
+async fn updates_after_a_switchover_are_replayed_in_order() {
+    let (cluster, backups, archiver) = start_archiving(2).await;
+    backups.create(&cluster, &[0], &["--name=first"]).await;
+    // Only the first instance would record this setting, and a restart for it hides the fault.
+    for ordinal in [0, 1] {
+        run_as_admin(&cluster, ordinal, "SET GLOBAL long_query_time=10").await;
+    }
+    let table = "USE shop; CREATE TABLE c (id SERIAL PRIMARY KEY, v INT)";
+    let rows = "; INSERT INTO c VALUES ()".repeat(300);
+    run_as_admin(&cluster, 0, &format!("{table}{rows}")).await;
+    wait_until_applied(&cluster, 1, 0).await;
+    run_as_admin(&cluster, 1, "FLUSH LOCAL BINARY LOGS").await;
+    let xa = "XA START 'x'; INSERT INTO shop.w VALUES (1); XA END 'x'; XA PREPARE 'x'";
+    run_as_admin(&cluster, 0, xa).await;
+    archiver.wait_for_round().await;
+    cluster.switch_over(0, 1).await;
+    backups.route_to(&cluster, 1);
+    // The short transaction would overtake the long one.
+    for id in 251..=300 {
+        let updates = format!(
+            "UPDATE shop.c SET v={id} WHERE id<=250 OR id={id}; UPDATE shop.c SET v=-1 WHERE id={id}"
+        );
+        run_as_admin(&cluster, 1, &updates).await;
+    }
+    run_as_admin(&cluster, 1, "XA COMMIT 'x'").await;
+    archiver.wait_for_round().await;
+    let (restored, _) = backups.restore(&[]).await;
+    wait_until_applied(&cluster, 0, 1).await;
+    for copy in [&cluster, &restored] {
+        let values: Vec<i32> = select(copy, "SELECT v FROM shop.c WHERE id>250").await;
+        assert_eq!(values, [-1; 50]);
+        assert_eq!(select::<u64>(copy, "TABLE shop.w").await, [1]);
     }
 }
