@@ -6,7 +6,7 @@ use super::applier::applier_stopped;
 use super::command::{discard_offer, rebuild_offer, switchover_command};
 use super::{NO_ERROR_LOGGED, Render, applier_lock, optional, primary_name, terminated};
 use crate::differences::repair::is_protected;
-use crate::observed::{Observed, RebuildPolicy};
+use crate::observed::{Observed, RebuildPolicy, ReplicationErrorKind};
 use crate::reason::{
     ContactFailure, FailedStarts, InstanceReason, LagEffect, LostNodeRemedy, PodFailure,
     RollbackBlocker, TransientState, TruncationBlocker,
@@ -133,6 +133,17 @@ fn lag_effect(name: &str, effect: LagEffect) -> String {
     }
 }
 
+fn not_attached(observed: &Observed, instance: Ordinal) -> &'static str {
+    let server = observed.server(instance);
+    let error = server.and_then(|it| it.replication.as_ref()?.receiver_error.as_ref());
+    if error.is_some_and(|it| it.kind == ReplicationErrorKind::AnonymousTransaction) {
+        "cannot replicate, because the primary's binary log has a transaction without a GTID. If \
+         this persists, delete the primary's Pod to start a new file."
+    } else {
+        "is waiting for replication from the primary to be started."
+    }
+}
+
 fn replica_state(observed: &Observed, instance: Ordinal, state: &ReplicaState) -> String {
     let name = observed.name(instance);
     let is_terminating = observed.agent(instance).is_some_and(|it| it.terminating);
@@ -171,7 +182,7 @@ fn replica_state(observed: &Observed, instance: Ordinal, state: &ReplicaState) -
             "is replicating from a server other than the primary. The operator is stopping \
              replication to check for errant transactions."
         }
-        ReplicaState::NeedsAttach => "is waiting for replication from the primary to be started.",
+        ReplicaState::NeedsAttach => not_attached(observed, instance),
         ReplicaState::BeyondBinlogs(error) => &format!(
             "needs binary logs that the primary can no longer send, so it cannot replicate. Error: {} {}",
             terminated(error),
