@@ -231,9 +231,7 @@ pub(crate) async fn disconnect_users(
         if attempt >= LOGIN_GRACE_POLLS {
             to_kill.extend(logging_in.iter().cloned());
         }
-        for id in to_kill {
-            kill_connection(session, &id).await?;
-        }
+        super::dump_threads::disconnect(session, &Vec::from_iter(to_kill)).await?;
         tokio::time::sleep(POLL_INTERVAL).await;
         let unauthenticated = connection_ids(session, UNAUTHENTICATED_QUERY).await?;
         logging_in.retain(|id| unauthenticated.contains(id));

@@ -7,6 +7,7 @@ pub(crate) mod binlog_dump;
 pub(crate) mod catalog;
 pub(crate) mod connection_reserve;
 pub(crate) mod definition_changes;
+pub(crate) mod dump_threads;
 mod lag;
 pub(crate) mod observe;
 pub(crate) mod password_hash;

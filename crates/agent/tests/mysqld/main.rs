@@ -19,6 +19,7 @@ mod comparer;
 mod comparison;
 mod configuration;
 mod cpu_throttling;
+mod dump_threads;
 mod durability;
 mod failover;
 mod faults;

@@ -11,6 +11,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout_at};
 use wire::ServerState;
 
+use crate::jobs::semisync::ack_receiver::HungReceiverDetector;
 use crate::jobs::semisync::external_replicas;
 use crate::jobs::semisync::stall::CommitStallDetector;
 use crate::jobs::semisync::unblock::{
@@ -53,6 +54,7 @@ pub(super) struct Poller<'a> {
     session: Session,
     missing_ack: MissingAckDetector,
     stall: CommitStallDetector,
+    ack_receiver: HungReceiverDetector,
     former_source: FormerSourceTimer,
     pause: PauseDetector,
     donation: DonationDetector,
@@ -77,6 +79,7 @@ impl<'a> Poller<'a> {
             session,
             missing_ack: MissingAckDetector::default(),
             stall: CommitStallDetector::default(),
+            ack_receiver: HungReceiverDetector::default(),
             former_source: FormerSourceTimer::default(),
             pause: PauseDetector::default(),
             donation: DonationDetector::default(),
@@ -227,6 +230,14 @@ impl<'a> Poller<'a> {
         let limits = observation.connection_limits;
         if self.missing_ack.is_stuck(server, serving, sessions.ackers) {
             unblock_waiting_commits(running, &mut self.session).await?;
+        }
+        if self.ack_receiver.is_hung(&mut self.session, server).await? {
+            // SIGKILL confirms no waiting commit, and the operator handles it like any crash.
+            tracing::error!(
+                "mysqld's ACK receiver hangs after a KILL of a replica's connection, so no commit \
+                 can finish; killing mysqld. To disconnect a replica, use KILL QUERY"
+            );
+            running.child.kill().await;
         }
         if self.former_source.is_due(server) {
             spawn_disable_semi_sync(running);

@@ -26,6 +26,7 @@ use crate::jobs::peer_client::request_peer_status;
 use crate::mysqld::my_cnf;
 use crate::options::Options;
 use crate::sql::accounts::replication_user_name;
+use crate::sql::dump_threads;
 use crate::sql::session::{Session, SqlError, column_text};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
@@ -264,16 +265,16 @@ impl BinlogPurger {
             .filter(|peer| current.contains(&wire::instance_of_peer(peer)))
             .map(|peer| replication_user_name(peer))
             .collect();
+        let mut readers = Vec::new();
         for row in session.query(READERS_QUERY).await? {
             if let (Some(id), Some(user)) = (column_text(&row, "id"), column_text(&row, "user"))
                 && !spared.contains(&user)
             {
                 tracing::warn!(user, "disconnecting a binlog reader to free disk space");
-                if let Err(error) = session.execute(&format!("KILL {id}")).await {
-                    tracing::debug!(%error, "failed to kill a dump thread");
-                }
+                readers.push(id);
             }
         }
+        dump_threads::disconnect(session, &readers).await?;
         sleep(DISCONNECT_DELAY).await;
         Ok(())
     }

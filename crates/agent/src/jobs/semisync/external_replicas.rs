@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use crate::mysqld::credentials::Credentials;
 use crate::options::Options;
-use crate::sql::accounts::{ignore_unknown_thread, is_replication_user, kill_connection};
+use crate::sql::accounts::{ignore_unknown_thread, is_replication_user};
 use crate::sql::observe::{QueryTimeout, query_rows};
-use crate::sql::quote;
 use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::{dump_threads, quote};
 use crate::state::record_store::RecordStore;
 use crate::state::running::RunningMysqld;
 use crate::state::strictness::WritablePrimary;
@@ -70,8 +70,8 @@ fn application_user(options: &Options) -> String {
     Credentials::read(&options.app_dir).map_or_else(|_| String::new(), |app| app.user)
 }
 
-/// Runs when the sessions of a writable primary change. Uses only KILL on the polling connection,
-/// because account statements can block behind waiting commits (fact 7).
+/// Runs when the sessions of a writable primary change. Uses only `KILL QUERY` (fact 43) on the
+/// polling connection, because account statements can block behind waiting commits (fact 7).
 pub(crate) async fn disconnect_semi_sync_replicas(
     options: &Options,
     record_store: &RecordStore,
@@ -88,9 +88,13 @@ pub(crate) async fn disconnect_semi_sync_replicas(
     for ExternalReplica { id, .. } in &replicas {
         // No timeout: it would drop this connection, and new logins may be blocked.
         ignore_unknown_thread(
-            query_rows(session, &format!("KILL {id}"), QueryTimeout::Unlimited)
-                .await
-                .map(drop),
+            query_rows(
+                session,
+                &format!("KILL QUERY {id}"),
+                QueryTimeout::Unlimited,
+            )
+            .await
+            .map(drop),
         )?;
     }
     spawn_account_lock(options, running, replicas);
@@ -157,9 +161,8 @@ async fn lock_and_disconnect(
         }
     }
     session.execute("SET SESSION sql_log_bin=1").await?;
-    for ExternalReplica { id, .. } in replicas {
-        kill_connection(session, id).await?;
-    }
+    let ids: Vec<String> = replicas.iter().map(|it| it.id.clone()).collect();
+    dump_threads::disconnect(session, &ids).await?;
     tracing::warn!(
         accounts = accounts.join(", "),
         "blocked an external replica that acknowledged commits; to restore it, run SET GLOBAL \
