@@ -99,7 +99,9 @@ fn start_application(source: &StandaloneServer, standby: &ClusterFixture) -> Wri
 fn standby_spec(source: &StandaloneServer, tls: &str) -> Value {
     let host = source.address().ip().to_string();
     let source = json!({"host": host, "secretName": "source", "tls": tls});
-    json!({"replicas": 3, "image": MYSQL_8_4, "source": source})
+    // With less memory, the fixed buffer pool leaves four applier workers, which barely keep up.
+    let resources = json!({"limits": {"memory": "2Gi"}});
+    json!({"replicas": 3, "image": MYSQL_8_4, "source": source, "resources": resources})
 }
 
 /// Fails over, promotes, and compares the result with the source and the write history.
