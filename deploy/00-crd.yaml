@@ -5102,6 +5102,20 @@ spec:
                       plaintextRemains:
                         description: True while the store has unencrypted backups or transactions of this cluster.
                         type: boolean
+                      recoveryKeys:
+                        description: The recovery keys, each of which also decrypts new objects.
+                        items:
+                          maxLength: 1572864
+                          type: string
+                        maxItems: 65536
+                        type: array
+                      removedRecoveryKeys:
+                        description: The recovery keys that decrypt earlier objects in the store, but not new objects.
+                        items:
+                          maxLength: 1572864
+                          type: string
+                        maxItems: 65536
+                        type: array
                     required:
                     - plaintextRemains
                     type: object

@@ -159,6 +159,12 @@ pub struct BackupEncryptionStatus {
     /// The key that encrypts new objects. Absent if they are not encrypted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub current_key: Option<String>,
+    /// The recovery keys, each of which also decrypts new objects.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub recovery_keys: Vec<String>,
+    /// The recovery keys that decrypt earlier objects in the store, but not new objects.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed_recovery_keys: Vec<String>,
     /// The keys that encrypted this cluster's objects in the store. Keep them in the Secret.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub needed_keys: Vec<String>,

@@ -166,6 +166,12 @@ pub struct CatalogStatus {
 pub struct EncryptionStatus {
     /// Encrypts new objects. `None` if they are plaintext.
     pub current_key: Option<String>,
+    /// Each also decrypts new objects.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub recovery_keys: Vec<String>,
+    /// The recovery keys of earlier objects in the store that do not decrypt new objects.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub removed_recovery_keys: Vec<String>,
     /// The keys that encrypted the backups and segments which are still in the store.
     pub needed_keys: Vec<String>,
     /// The needed keys whose objects the archiver cannot decrypt.
@@ -174,6 +180,22 @@ pub struct EncryptionStatus {
     pub plaintext_remains: bool,
     /// The newest backup does not have the current keys. Unlike `backup_needed`, this is no fault.
     pub backup_outdated: bool,
+}
+
+/// The objects of one cluster in a store: a line of the output of `katazuke backup usage`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct StoreUsage {
+    /// NAMESPACE/NAME/UID.
+    pub cluster: String,
+    /// Relative to the store's URL.
+    pub prefix: String,
+    /// The number of backups. Without one, nothing can be restored.
+    pub backups: u64,
+    /// The size of all objects, including binary logs.
+    pub size_bytes: u64,
+    /// By the store's clock. `None` if the store does not report the time of every object.
+    pub last_write_at: Option<i64>,
 }
 
 /// One backup in the bucket.

@@ -122,8 +122,12 @@ impl Catalog {
     ) -> Option<EncryptionStatus> {
         let used = self.keys_in_use(end, first_segment);
         let missing = used.iter().filter(|it| !identities.can_decrypt(it));
+        let recovery_keys = used.iter().flat_map(|it| it.recovery());
+        let removed = recovery_keys.filter(|it| !end.keys.0.contains(it));
         let status = EncryptionStatus {
             current_key: end.keys.first().cloned(),
+            recovery_keys: end.keys.recovery().to_vec(),
+            removed_recovery_keys: distinct(removed.cloned()),
             needed_keys: distinct(used.iter().filter_map(|it| it.first().cloned())),
             missing_keys: distinct(missing.filter_map(|it| it.first().cloned())),
             plaintext_remains: used.iter().any(|it| it.is_plaintext()),

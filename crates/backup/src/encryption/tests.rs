@@ -95,7 +95,7 @@ fn keys_and_plaintext_are_reported_until_their_objects_expire() {
         needed_keys: names(needed),
         missing_keys: names(missing),
         plaintext_remains,
-        backup_outdated: false,
+        ..EncryptionStatus::default()
     };
     assert_eq!(status(1), Some(expected("BA", "A", true)));
     assert_eq!(status(2), Some(expected("BA", "A", false)));
@@ -141,4 +141,14 @@ fn a_recovery_key_added_during_a_clone_requests_another_backup() {
     let end = archive(&["A", "A", "AR"]);
     let status = catalog(&[(1, "AR")]).encryption_status(&end, 0, &holding("A"));
     assert!(status.unwrap().backup_outdated);
+}
+
+#[test]
+fn a_rotation_that_drops_a_recovery_key_is_reported() {
+    for (rotated, current, removed) in [("BR", "R", ""), ("B", "", "R"), ("BS", "S", "R")] {
+        let end = archive(&["AR", rotated]);
+        let status = catalog(&[(1, "AR")]).encryption_status(&end, 0, &holding("BA"));
+        let keys = status.map(|it| [it.recovery_keys, it.removed_recovery_keys]);
+        assert_eq!(keys, Some([current, removed].map(names)));
+    }
 }

@@ -23,6 +23,10 @@ impl KeyNames {
     pub(crate) fn first(&self) -> Option<&String> {
         self.0.first()
     }
+
+    pub(crate) fn recovery(&self) -> &[String] {
+        self.0.get(1..).unwrap_or_default()
+    }
 }
 
 impl fmt::Display for KeyNames {

@@ -162,6 +162,15 @@ fn format_encryption(secret: Option<&str>, status: Option<&BackupEncryptionStatu
     };
     let mut text = format!("Encryption: {state}\n");
     if let Some(status) = status {
+        if status.current_key.is_some() && status.recovery_keys.is_empty() {
+            text.push_str("Recovery key: none reported\n");
+        }
+        for key in &status.recovery_keys {
+            text.extend(["Recovery key: ", &printable(key), "\n"]);
+        }
+        for key in &status.removed_recovery_keys {
+            text.extend(["Removed recovery key: ", &printable(key), "\n"]);
+        }
         for key in &status.needed_keys {
             let is_missing = status.missing_keys.contains(key);
             let note = if is_missing { " (missing)" } else { "" };
@@ -245,13 +254,16 @@ mod tests {
         );
         let mut status = BackupEncryptionStatus {
             current_key: Some("age1b".into()),
+            recovery_keys: vec!["age1s".into()],
+            removed_recovery_keys: vec!["age1r".into()],
             needed_keys: vec!["age1a".into(), "age1b".into()],
             missing_keys: vec!["age1a".into()],
             plaintext_remains: true,
         };
         assert_eq!(
             format_encryption(Some("keys"), Some(&status)),
-            "Encryption: on, with key age1b\nNeeded key: age1a (missing)\nNeeded key: age1b\n\
+            "Encryption: on, with key age1b\nRecovery key: age1s\nRemoved recovery key: age1r\n\
+             Needed key: age1a (missing)\nNeeded key: age1b\n\
              Unencrypted data in the store: yes\n"
         );
         status.current_key = None;

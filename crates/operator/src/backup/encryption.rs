@@ -11,6 +11,7 @@ use super::report::ConditionState;
 /// The reason of `Archiving` while the archiver runs without the Secret in the spec.
 pub(super) const NOT_APPLIED: &str = "EncryptionNotApplied";
 const TURNED_OFF: &str = "EncryptionTurnedOff";
+const RECOVERY_KEY_REMOVED: &str = "RecoveryKeyRemoved";
 
 fn secret_name(cluster: &MySQLCluster) -> Option<&str> {
     let store = &cluster.spec.backup.as_ref()?.store;
@@ -20,6 +21,8 @@ fn secret_name(cluster: &MySQLCluster) -> Option<&str> {
 pub(super) fn status(reported: &EncryptionStatus) -> BackupEncryptionStatus {
     BackupEncryptionStatus {
         current_key: reported.current_key.clone(),
+        recovery_keys: reported.recovery_keys.clone(),
+        removed_recovery_keys: reported.removed_recovery_keys.clone(),
         needed_keys: reported.needed_keys.clone(),
         missing_keys: reported.missing_keys.clone(),
         plaintext_remains: reported.plaintext_remains,
@@ -92,6 +95,26 @@ pub(crate) fn encryption_off_warning(
                   this is intended, keep the keys in status.backup.encryption.neededKeys: a \
                   restore of an earlier time needs them."
             .to_owned(),
+        instances: Vec::new(),
+    })
+}
+
+/// Lasts until the objects with a recovery key expire, because the removal may be intended.
+pub(crate) fn recovery_key_warning(
+    cluster: &MySQLCluster,
+    status: Option<&ClusterBackupStatus>,
+) -> Option<ClusterWarning> {
+    let secret = secret_name(cluster)?;
+    let keys = status?.encryption.as_ref()?;
+    let has_none = keys.current_key.is_some() && keys.recovery_keys.is_empty();
+    (has_none && !keys.removed_recovery_keys.is_empty()).then(|| ClusterWarning {
+        reason: RECOVERY_KEY_REMOVED.to_owned(),
+        message: format!(
+            "Secret {secret} no longer has a recovery key, so only its current key decrypts new \
+             backups and binary logs. Unless this is intended, add the public key {} to \
+             recipients in that Secret again.",
+            keys.removed_recovery_keys.join(" or ")
+        ),
         instances: Vec::new(),
     })
 }

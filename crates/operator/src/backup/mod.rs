@@ -25,7 +25,7 @@ mod scratch;
 mod series;
 mod start_problem;
 
-pub(crate) use encryption::encryption_off_warning;
+pub(crate) use encryption::{encryption_off_warning, recovery_key_warning};
 pub(crate) use orphans::report_missing_clusters;
 pub(crate) use reconcile::run;
 pub(crate) use restore::awaits_restore;

@@ -200,6 +200,7 @@ async fn one_restore_spans_plaintext_and_two_keys() {
         missing_keys: Vec::new(),
         plaintext_remains: true,
         backup_outdated: true,
+        ..EncryptionStatus::default()
     };
     wait_for_status(&archiver, &expected).await;
 

@@ -10,7 +10,7 @@ use wire::{AgentRepair, AgentWarning};
 use super::backup::{leftover_restore_warning, unrestored_warning};
 use super::events::HaEvent;
 use crate::agents::AgentSnapshot;
-use crate::backup::encryption_off_warning;
+use crate::backup::{encryption_off_warning, recovery_key_warning};
 use crate::context::ResourceReport;
 use crate::context::backup::BackupReport;
 use crate::events::{ClusterEvent, EventReason};
@@ -78,6 +78,7 @@ impl PublishedNotices {
         };
         current.extend(unrestored_warning(observed, backup));
         current.extend(leftover_restore_warning(cluster));
+        current.extend(recovery_key_warning(cluster, backup.backup.as_ref()));
         current.extend(encryption_off_warning(cluster, backup.backup.as_ref()));
         for ordinal in observed.instances.keys() {
             current.extend(self.instance_warnings(&observed.name(*ordinal), notices.get(ordinal)));
