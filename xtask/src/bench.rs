@@ -87,6 +87,12 @@ pub fn measure_tenants() -> Result<(), StepError> {
     run_with_timeout(with_mysqld(&mut command, "9.7")?, 120)
 }
 
+/// `cargo xtask bench recover`: compares a recovery of deleted rows with a restore.
+pub fn measure_recovery() -> Result<(), StepError> {
+    let mut command = cargo("bench --profile dev --workspace --bench recover");
+    run_with_timeout(with_mysqld(&mut command, "9.7")?, 30)
+}
+
 /// `cargo xtask bench search`: compares `backup search` with mysqlbinlog.
 pub fn measure_search() -> Result<(), StepError> {
     let mut command = with_release_binary("search")?;

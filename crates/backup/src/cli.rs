@@ -19,6 +19,12 @@ pub enum Command {
     Create(CreateOptions),
     /// Restore into the empty volume of a new cluster.
     Restore(RestoreOptions),
+    /// Find the rows that some transactions have damaged, for `kubectl katazuke recover`.
+    #[command(hide = true)]
+    Recover(crate::RecoverOptions),
+    /// Print a file that `recover` has written.
+    #[command(hide = true)]
+    Recovered { file: String },
     /// Find the earlier cluster that a new cluster of the same name should restore.
     FindPredecessor(FindPredecessorOptions),
     /// Show the clusters, backups and restorable times in a store.

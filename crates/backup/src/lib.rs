@@ -21,6 +21,7 @@ mod mysqld;
 mod origin;
 mod predecessor;
 mod process;
+mod recover;
 mod restore;
 mod search;
 mod segments;
@@ -35,6 +36,7 @@ pub use create::create;
 pub use error::BackupError;
 pub use list::list;
 pub use process::{Progress, main};
+pub use recover::{RecoverOptions, read_recovered, recover};
 pub use restore::restore;
 pub use search::{SearchOptions, search};
 

@@ -297,6 +297,10 @@ pub(crate) struct Server {
 }
 
 impl Server {
+    pub(crate) fn login(&self) -> OptsBuilder {
+        login(&self.socket)
+    }
+
     pub(crate) async fn connect(&self) -> Result<Conn, BackupError> {
         Conn::new(login(&self.socket))
             .await

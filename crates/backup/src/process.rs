@@ -93,6 +93,22 @@ async fn run(command: &Command) -> ExitCode {
             let job = Box::pin(crate::restore(options, &progress));
             run_job(&options.pod, &progress, job, JobResult::Restored).await
         }
+        Command::Recover(options) => {
+            let job = Box::pin(crate::recover(options, &progress));
+            let code = run_job(&options.pod, &progress, job, JobResult::Restored).await;
+            if code == ExitCode::SUCCESS
+                && let Ok(shutdown) = termination()
+            {
+                progress.begin(recovery::READY);
+                tokio::select! {
+                    () = shutdown => {}
+                    () = crate::recover::wait_until_unused(&options.scratch_dir) => {}
+                }
+            }
+            crate::create::scratch::clean(&options.scratch_dir).await;
+            code
+        }
+        Command::Recovered { file } => crate::recover::print(file),
         Command::FindPredecessor(options) => {
             let job = Box::pin(crate::predecessor::find(options));
             run_job(&options.pod, &progress, job, JobResult::Predecessor).await

@@ -163,6 +163,49 @@ async fn read_tables(
     Ok(tables)
 }
 
+/// The exact definition of one table.
+pub struct Definition {
+    /// They create the table in the default database.
+    pub statements: Vec<String>,
+    replacements: Vec<(String, String)>,
+}
+
+impl Definition {
+    pub async fn read(source: &mut Connection, database: &str, name: &str) -> Result<Self, Error> {
+        let mut table = Table {
+            database: quote::identifier(database),
+            name: qualified(database, name),
+            ..Table::default()
+        };
+        let printed = show_table(source, &table.name).await?;
+        let mut reader = TableReader {
+            source,
+            sizes: BTreeMap::new(),
+            columns: BTreeSet::new(),
+        };
+        reader
+            .read_columns(&table_filter(database, name), &mut table)
+            .await?;
+        let mut statements =
+            vec![String::from_utf8_lossy(&table.exact_create(printed)?).into_owned()];
+        let corrections = table.corrections.iter();
+        statements.extend(corrections.map(|it| format!("ALTER TABLE {} {it}", table.name)));
+        Ok(Self {
+            statements,
+            replacements: table.replacements,
+        })
+    }
+
+    /// Corrects the type that `information_schema` prints for a column, whose name is quoted.
+    pub fn exact_type<'a>(&'a self, column: &str, printed: &'a str) -> &'a str {
+        let start = format!("\n  {column} ");
+        let mut lines = self.replacements.iter();
+        lines
+            .find_map(|(_, exact)| exact.strip_prefix(&start))
+            .unwrap_or(printed)
+    }
+}
+
 /// Asks the dictionary about one table at a time. For a list of names, MySQL may scan all tables.
 struct TableReader<'a> {
     source: &'a mut Connection,

@@ -100,7 +100,7 @@ impl Peer {
     }
 }
 
-pub(crate) struct Connection {
+pub struct Connection {
     pub(crate) conn: Conn,
     peer: Peer,
 }
@@ -114,13 +114,22 @@ impl Connection {
         Self::open(Peer::TARGET, &options.target, TARGET_SETTINGS).await
     }
 
+    /// Reads a temporary server exactly, without a time limit.
+    pub async fn to_local_source(login: &OptsBuilder) -> Result<Self, Error> {
+        Self::open(Peer::TARGET, login, SOURCE_SETTINGS).await
+    }
+
+    pub fn affected_rows(&self) -> u64 {
+        self.conn.affected_rows()
+    }
+
     async fn open(peer: Peer, login: &OptsBuilder, settings: &str) -> Result<Self, Error> {
         let login = login.clone().max_allowed_packet(Some(PACKET_BYTES_MAX));
         let conn = peer.wait(Conn::new(login.init(vec![settings]))).await?;
         Ok(Self { conn, peer })
     }
 
-    pub(crate) async fn run(&mut self, statement: impl AsRef<[u8]>) -> Result<(), Error> {
+    pub async fn run(&mut self, statement: impl AsRef<[u8]>) -> Result<(), Error> {
         let request = self.conn.query_drop(statement.as_ref());
         self.peer.wait(request).await
     }
@@ -134,7 +143,7 @@ impl Connection {
         self.run(statement).await.map_err(|it| it.about(object))
     }
 
-    pub(crate) async fn for_each(
+    pub async fn for_each(
         &mut self,
         statement: &str,
         mut take: impl FnMut(Row),
@@ -146,13 +155,13 @@ impl Connection {
         Ok(())
     }
 
-    pub(crate) async fn query(&mut self, statement: &str) -> Result<Vec<Row>, Error> {
+    pub async fn query(&mut self, statement: &str) -> Result<Vec<Row>, Error> {
         let mut rows = Vec::new();
         self.for_each(statement, |row| rows.push(row)).await?;
         Ok(rows)
     }
 
-    pub(crate) async fn query_one(&mut self, statement: &str) -> Result<Row, Error> {
+    pub async fn query_one(&mut self, statement: &str) -> Result<Row, Error> {
         let row = self.query(statement).await?.pop();
         row.ok_or_else(|| Error::Unexpected(format!("{statement} returned no row")))
     }

@@ -10,6 +10,7 @@
 mod catalog;
 mod changes;
 mod connection;
+mod encoder;
 mod indexes;
 mod json;
 mod members;
@@ -27,8 +28,9 @@ use std::collections::BTreeSet;
 use mysql_async::OptsBuilder;
 
 use catalog::Catalog;
-use connection::Connection;
-pub use connection::{Error, texts};
+pub use catalog::Definition;
+pub use connection::{Connection, Error, texts};
+pub use encoder::RowEncoder;
 pub use members::HAS_UNCLEAR_MEMBERS;
 pub use progress::Progress;
 pub use sizes::{TABLE_SIZES_QUERY, table_size_query};

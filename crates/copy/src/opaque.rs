@@ -7,13 +7,13 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use crate::connection::{Connection, Error};
 use crate::table::append_quoted;
 
-/// Names the function, and the temporary table that it uses.
-const HELPER: &str = "mysql.katazuke_json_value";
+/// Names the function, and the temporary table that it uses, in the default database.
+const HELPER: &str = "katazuke_json_value";
 const BIT_BYTES_MAX: usize = 8;
 const BINARY_BYTES_MAX: usize = 255;
 
 /// The function takes the name of a type and the value, and returns JSON.
-pub(crate) async fn create_function(target: &mut Connection) -> Result<(), Error> {
+fn function() -> String {
     // A variable of any BLOB type counts as a BLOB, so the other sizes need a column.
     let columns = ["TINYBLOB", "MEDIUMBLOB", "LONGBLOB"].map(|name| {
         format!(
@@ -28,28 +28,50 @@ pub(crate) async fn create_function(target: &mut Connection) -> Result<(), Error
     });
     let cases: Vec<String> = columns.into_iter().chain(variables).collect();
     // A TIMESTAMP in a document is a local time, which can be outside the type's range in UTC.
-    let statement = format!(
-        "CREATE FUNCTION {HELPER}(name VARBINARY(20), x LONGBLOB) RETURNS JSON CASE name \
+    format!(
+        "CREATE FUNCTION IF NOT EXISTS {HELPER}(name VARBINARY(20), x LONGBLOB) RETURNS JSON \
+         DETERMINISTIC CASE name \
          WHEN 'BLOB' THEN RETURN CAST(x AS JSON); \
          WHEN 'TIMESTAMP' THEN BEGIN DECLARE v TIMESTAMP(6); DECLARE j JSON; \
          SET time_zone=IF(x<'2000', '-13:59', '+14:00'); SET v=x; SET j=CAST(v AS JSON); \
          SET time_zone='+00:00'; RETURN j; END; {} END CASE",
         cases.join(" ")
-    );
-    target.run(statement).await
+    )
+}
+
+fn temporary_table() -> String {
+    format!(
+        "CREATE TEMPORARY TABLE {HELPER} (id INT PRIMARY KEY, `TINYBLOB` TINYBLOB, \
+         `MEDIUMBLOB` MEDIUMBLOB, `LONGBLOB` LONGBLOB) ENGINE=InnoDB SELECT 1 AS id"
+    )
+}
+
+pub(crate) async fn create_function(target: &mut Connection) -> Result<(), Error> {
+    target.run("USE mysql").await?;
+    target.run(function()).await
 }
 
 pub(crate) async fn drop_function(target: &mut Connection) -> Result<(), Error> {
-    target.run(format!("DROP FUNCTION {HELPER}")).await
+    target.run(format!("DROP FUNCTION mysql.{HELPER}")).await
 }
 
 /// Lets this session call the function.
 pub(crate) async fn prepare_session(target: &mut Connection) -> Result<(), Error> {
-    let statement = format!(
-        "CREATE TEMPORARY TABLE {HELPER} (id INT PRIMARY KEY, `TINYBLOB` TINYBLOB, \
-         `MEDIUMBLOB` MEDIUMBLOB, `LONGBLOB` LONGBLOB) ENGINE=InnoDB SELECT 1 AS id"
+    target.run("USE mysql").await?;
+    target.run(temporary_table()).await
+}
+
+/// What the `mysql` client must run before and after `statements`.
+pub(crate) fn client_statements(statements: &[u8]) -> (String, String) {
+    if !String::from_utf8_lossy(statements).contains(HELPER) {
+        return (String::new(), String::new());
+    }
+    let before = format!(
+        "DELIMITER //\n{}//\nDELIMITER ;\n{};\n",
+        function(),
+        temporary_table()
     );
-    target.run(statement).await
+    (before, format!("DROP FUNCTION {HELPER};\n"))
 }
 
 pub(crate) fn append_call(type_name: &str, value: &[u8], sql: &mut Vec<u8>) {

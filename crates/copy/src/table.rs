@@ -150,13 +150,17 @@ impl Table {
         self.key_columns().map(|_| rows.clamp(100, CHUNK_ROWS_MAX))
     }
 
-    /// Reads the chunk that follows the row `after`, or the whole table in its physical order.
-    pub(crate) fn select(&self, after: Option<&Row>) -> String {
+    pub(crate) fn select_list(&self) -> String {
         let mut list: Vec<String> = self.columns.iter().map(|it| it.expression()).collect();
         if list.is_empty() {
             list.push("NULL".to_owned());
         }
-        let select = format!("SELECT {} FROM {} AS t", list.join(", "), self.name);
+        list.join(", ")
+    }
+
+    /// Reads the chunk that follows the row `after`, or the whole table in its physical order.
+    pub(crate) fn select(&self, after: Option<&Row>) -> String {
+        let select = format!("SELECT {} FROM {} AS t", self.select_list(), self.name);
         let Some((key, limit)) = self.key_columns().zip(self.chunk_rows()) else {
             return format!("{select} USE INDEX ()");
         };
@@ -193,8 +197,14 @@ impl Table {
 
     /// Appends a row of [`Self::select`] for a session whose character set is `binary`.
     pub(crate) fn encode(&self, row: &Row, sql: &mut Vec<u8>) -> Result<(), Error> {
-        let mut index = 0;
         sql.push(b'(');
+        self.encode_values(row, sql)?;
+        sql.push(b')');
+        Ok(())
+    }
+
+    pub(crate) fn encode_values(&self, row: &Row, sql: &mut Vec<u8>) -> Result<(), Error> {
+        let mut index = 0;
         for column in &self.columns {
             if index > 0 {
                 sql.push(b',');
@@ -210,7 +220,6 @@ impl Table {
             }
             index += column.result_columns();
         }
-        sql.push(b')');
         Ok(())
     }
 }
@@ -228,15 +237,15 @@ fn rows_after(key: &[(&str, String)]) -> String {
     }
 }
 
-/// Appends a string literal of any bytes.
+/// Appends a string literal of any bytes, on one line.
 pub(crate) fn append_quoted(value: &[u8], sql: &mut Vec<u8>) {
     sql.push(b'\'');
-    if value.contains(&b'\'') || value.contains(&b'\\') {
+    if b"'\\\n".iter().any(|it| value.contains(it)) {
         for byte in value {
-            if matches!(byte, b'\'' | b'\\') {
+            if matches!(byte, b'\'' | b'\\' | b'\n') {
                 sql.push(b'\\');
             }
-            sql.push(*byte);
+            sql.push(if *byte == b'\n' { b'n' } else { *byte });
         }
     } else {
         sql.extend_from_slice(value);

@@ -195,6 +195,11 @@ pub(crate) fn proxy_spec_hash(cluster: &ValidatedCluster, proxy: &ProxySpec) -> 
     sha256_hex(&serde_json::to_vec(&input).unwrap_or_default())
 }
 
+/// Identifies the recovery from a GTID set, which must be in its canonical form.
+pub fn recovery_id(gtids: &str) -> String {
+    sha256_hex(gtids.as_bytes())[..12].to_owned()
+}
+
 fn sha256_hex(bytes: &[u8]) -> String {
     format!("{:x}", Sha256::digest(bytes))
 }

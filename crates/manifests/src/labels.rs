@@ -100,6 +100,7 @@ pub(crate) enum Component {
     Archiver,
     Backup,
     Restore,
+    Recovery,
     Proxy,
 }
 
@@ -114,6 +115,7 @@ impl Component {
             Self::Archiver => "archiver",
             Self::Backup => "backup",
             Self::Restore => "restore",
+            Self::Recovery => "recovery",
             Self::Proxy => "proxy",
         }
     }

@@ -108,6 +108,10 @@ pub fn restore_job(cluster: &str) -> String {
     format!("{cluster}-restore")
 }
 
+pub fn recovery_job(cluster: &str, id: &str) -> String {
+    format!("{cluster}-recover-{id}")
+}
+
 pub fn disruption_budget(cluster: &str) -> String {
     cluster.to_owned()
 }

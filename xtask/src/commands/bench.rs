@@ -9,7 +9,8 @@ use drills::bench::in_use::{InUseOptions, bench_in_use};
 use drills::bench::{BenchScenario, bench, table};
 use xtask::bench::{
     BackupOptions, ProxyOptions, measure_backup, measure_comparison, measure_fetch, measure_idle,
-    measure_migration, measure_proxy, measure_rejoin, measure_search, measure_tenants,
+    measure_migration, measure_proxy, measure_recovery, measure_rejoin, measure_search,
+    measure_tenants,
 };
 
 use super::TaskResult;
@@ -49,6 +50,8 @@ enum Benchmark {
     },
     /// Measure how the work grows from 2,000 to 20,000 tables. Needs no Kubernetes.
     Tenants,
+    /// Compare `recover` with a restore. Needs no Kubernetes.
+    Recover,
     /// Compare `backup search` with mysqlbinlog. Needs no Kubernetes.
     Search,
     /// Measure the restore of 12,000 small segments from a slow store. Needs no Kubernetes.
@@ -81,6 +84,7 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
         Some(Benchmark::Backup(ref options)) => measure_backup(options)?,
         Some(Benchmark::Compare { rows }) => measure_comparison(rows)?,
         Some(Benchmark::Tenants) => measure_tenants()?,
+        Some(Benchmark::Recover) => measure_recovery()?,
         Some(Benchmark::Search) => measure_search()?,
         Some(Benchmark::Fetch { ref baseline }) => measure_fetch(baseline)?,
         Some(Benchmark::Fleet(ref options)) => bench_fleet(options)?,

@@ -14,13 +14,13 @@ const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// Shorter than the Pod's termination grace period.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(super) fn work_dir(volume: &Path) -> PathBuf {
+pub(crate) fn work_dir(volume: &Path) -> PathBuf {
     volume.join("backup")
 }
 
 /// Locks the volume until the result is dropped, and removes the files of earlier Jobs. The Pod of
 /// a deleted Job may still run on the same node, and neither Job may remove the other's files.
-pub(super) async fn acquire(volume: &Path) -> Result<File, BackupError> {
+pub(crate) async fn acquire(volume: &Path) -> Result<File, BackupError> {
     let path = volume.join("scratch.lock");
     let lock = File::create(&path).map_err(BackupError::file("create", &path))?;
     loop {

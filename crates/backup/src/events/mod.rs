@@ -3,6 +3,7 @@
 //! only the GTID event uses them.
 
 mod input;
+pub(crate) mod keys;
 mod payload;
 mod query;
 mod rows;
@@ -115,6 +116,21 @@ impl<R: Read> SummaryReader<R> {
         }
         let result = self.read_transaction();
         self.input.failure.take().map_or(result.map(Some), Err)
+    }
+
+    /// Reads all transactions for the keys of their rows.
+    pub(crate) fn collect_keys(
+        mut self,
+        collector: keys::KeyCollector,
+    ) -> io::Result<keys::KeyCollector> {
+        let undecodable = || invalid("a row's key cannot be decoded");
+        self.parser.rows.keys = Some(collector);
+        while let Some(summary) = self.next_summary()? {
+            if summary.is_incomplete {
+                return Err(undecodable());
+            }
+        }
+        self.parser.rows.keys.ok_or_else(undecodable)
     }
 
     fn read_transaction(&mut self) -> io::Result<Summary> {

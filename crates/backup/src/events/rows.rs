@@ -6,12 +6,15 @@ use std::io::Read;
 use super::{
     TableChanges,
     input::Input,
+    keys::{Key, KeyCollector},
     table_map::{TABLE_ID_BYTES, TableMap, ValueSize},
 };
 
 /// With the next limit, this keeps the tables of a transaction below about 20 MB.
 const TABLES_PER_STATEMENT_MAX: usize = 1024;
 const TABLES_PER_TRANSACTION_MAX: usize = 20_000;
+/// Only a key with a prefix of a `TEXT` or `BLOB` column can have a long value.
+const KEY_VALUE_BYTES_MAX: usize = 16 << 20;
 const STATEMENT_END_FLAG: usize = 1;
 const PARTIAL_JSON_OPTION: usize = 1;
 
@@ -30,6 +33,7 @@ pub(super) struct RowCounter {
     first: Image,
     /// The new values of an update.
     second: Image,
+    pub(super) keys: Option<KeyCollector>,
 }
 
 impl RowCounter {
@@ -68,8 +72,14 @@ impl RowCounter {
             return None;
         }
         let mut rows = 0;
+        let collected = self.keys.iter().filter(|_| change != Change::Insert);
+        let mut collected = collected.flat_map(|it| &it.tables).enumerate();
+        let (table_index, key) = collected
+            .find(|(_, it)| it.database == map.database && it.table == map.table)
+            .map(|(index, it)| (index, it.positions.clone()))
+            .unwrap_or_default();
         while input.remaining > 0 {
-            self.first.skip(input)?;
+            let before = self.first.read_key(input, &key)?;
             if change == Change::PartialUpdate {
                 match input.packed_integer()? {
                     0 => {}
@@ -78,8 +88,13 @@ impl RowCounter {
                     _ => return None,
                 }
             }
-            if is_update {
-                self.second.skip(input)?;
+            let after = if is_update {
+                self.second.read_key(input, &key)?
+            } else {
+                Key::new()
+            };
+            if let Some(keys) = self.keys.as_mut().filter(|_| !key.is_empty()) {
+                keys.add(table_index, &before, &after);
             }
             rows += 1;
         }
@@ -120,8 +135,8 @@ fn find_or_insert<'a>(
 /// The layout of a row image. Its buffers are reused between events.
 #[derive(Default)]
 struct Image {
-    /// The columns that `binlog_row_image` included.
-    columns: Vec<ValueSize>,
+    /// The columns that `binlog_row_image` included, with their positions.
+    columns: Vec<(usize, ValueSize)>,
     nulls: Vec<u8>,
 }
 
@@ -130,23 +145,29 @@ impl Image {
         let bitmap = input.slice(all.len().div_ceil(8))?;
         let included = all.iter().enumerate().filter(|it| is_set(bitmap, it.0));
         self.columns.clear();
-        self.columns.extend(included.map(|it| it.1));
+        self.columns.extend(included.map(|it| (it.0, *it.1)));
         Some(())
     }
 
-    fn skip(&mut self, input: &mut Input<impl Read>) -> Option<()> {
+    /// Skips a row, except for the columns at the positions in `key`.
+    fn read_key(&mut self, input: &mut Input<impl Read>, key: &[usize]) -> Option<Key> {
+        let mut values = vec![None; key.len()];
         let nulls = input.slice(self.columns.len().div_ceil(8))?;
         nulls.clone_into(&mut self.nulls);
-        for (index, size) in self.columns.iter().enumerate() {
+        for (index, (position, size)) in self.columns.iter().enumerate() {
             if !is_set(&self.nulls, index) {
                 let length = match *size {
                     ValueSize::Fixed(bytes) => bytes.into(),
                     ValueSize::Prefixed(bytes) => input.integer(bytes.into())?,
                 };
-                input.skip(length)?;
+                match key.iter().position(|it| it == position) {
+                    Some(_) if length > KEY_VALUE_BYTES_MAX => return None,
+                    Some(part) => values[part] = Some(input.slice(length)?.to_vec()),
+                    None => input.skip(length)?,
+                }
             }
         }
-        Some(())
+        Some(values)
     }
 }
 

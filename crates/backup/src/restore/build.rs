@@ -57,7 +57,11 @@ impl Build<'_> {
             progress.begin("Replaying");
         }
         let sessions = workspace.options.sessions();
-        let replayed = replay::replay(self, workspace, progress).await?;
+        let mut replayer = replay::Replayer::new(self, workspace, progress);
+        while let Some(segment) = replayer.next_segment().await? {
+            replayer.append_segment(segment).await?;
+        }
+        let replayed = replayer.finish().await?;
         progress.begin("Finishing");
         let mut server = replayed.server;
         let finished = async {

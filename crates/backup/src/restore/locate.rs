@@ -28,15 +28,15 @@ use crate::{
 
 /// A backup and what to replay on top of it.
 #[derive(Debug)]
-pub(super) struct RestorePlan {
-    pub(super) backup: Backup,
+pub(crate) struct RestorePlan {
+    pub(crate) backup: Backup,
     /// `None` if the backup is the target.
-    pub(super) segments: Option<RangeInclusive<u64>>,
-    pub(super) sizes: SegmentSizes,
+    pub(crate) segments: Option<RangeInclusive<u64>>,
+    pub(crate) sizes: SegmentSizes,
     /// The exact value of `gtid_executed` after the restore.
-    pub(super) gtids: GtidSet,
+    pub(crate) gtids: GtidSet,
     /// Why the result may have wrong rows.
-    pub(super) inexact: Option<String>,
+    pub(crate) inexact: Option<String>,
     /// Why the result may lack transactions from before the target time.
     pub(super) early_end: Option<String>,
 }
@@ -120,7 +120,7 @@ pub(super) async fn explain_expiry(store: &Store, id: &str, error: BackupError) 
 }
 
 /// Plans a restore. A named backup with the target `Latest` is restored without a replay.
-pub(super) async fn locate(
+pub(crate) async fn locate(
     store: &Store,
     catalog: &Catalog,
     named: Option<&str>,

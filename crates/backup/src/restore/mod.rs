@@ -9,7 +9,7 @@ pub(crate) mod locate;
 mod overtaken;
 pub(crate) mod plan;
 mod relay_logs;
-mod replay;
+pub(crate) mod replay;
 #[cfg(test)]
 mod tests;
 mod unarchived;

@@ -4,6 +4,8 @@
 use std::{
     collections::BTreeSet,
     fs,
+    io::Read,
+    mem::take,
     time::{Duration, Instant},
 };
 
@@ -15,7 +17,7 @@ use wire::quote;
 use super::{build::Build, relay_logs::RelayLogs};
 use crate::{
     BackupError, Progress,
-    error::is_resource_error,
+    error::{blocking, is_resource_error},
     format::segment::{Segment, segment_key},
     mysqld::{Server, Workspace},
     segments::Prefetcher,
@@ -34,8 +36,8 @@ const WORKERS_QUERY: &str = "SELECT last_error_number, applying_transaction \
      FROM performance_schema.replication_applier_status_by_worker";
 
 /// A server whose `gtid_executed` is exactly the target.
-pub(super) struct Replayed {
-    pub(super) server: Server,
+pub(crate) struct Replayed {
+    pub(crate) server: Server,
     /// The commit time of the last replayed transaction.
     pub(super) last_commit: Option<Timestamp>,
     /// The MEMORY tables that lacked rows at some point.
@@ -53,78 +55,155 @@ pub(crate) struct ReplayEffort {
     pub(crate) small_segment_time: Duration,
 }
 
-/// Starts the downloaded backup and replays the segments. The server restarts whenever a segment
-/// comes from a server with other settings.
-pub(super) async fn replay(
-    build: &Build<'_>,
-    mut workspace: Workspace<'_>,
-    progress: &Progress,
-) -> Result<Replayed, BackupError> {
-    let wanted = build.gtids.subtract(&build.backup.gtids);
-    let mut logs = RelayLogs::new(workspace.relay_dir(), wanted.clone());
-    let segments = build.segments.clone();
-    let mut downloads =
-        segments.map(|it| Prefetcher::new(build.store, it, build.sizes, PREFETCH_BYTES));
-    let mut effort = ReplayEffort::default();
-    let total = wanted.count();
-    let mut applied = 0;
-    let mut running: Option<Server> = None;
-    while !logs.wanted.is_empty()
-        && let Some(downloads) = &mut downloads
-        && let Some(segment) = fetch(build, downloads, &mut effort).await?
-    {
-        let is_needed = !segment.header.gtids.intersect(&logs.wanted).is_empty();
-        let Some(body) = segment.header.body.clone().filter(|_| is_needed) else {
-            continue;
-        };
-        let origin = body.origin.map(|origin| *origin);
-        if let Some(mut server) = running.take_if(|_| workspace.origin != origin) {
-            apply(&mut server, &workspace, &mut logs, &mut effort).await?;
-            server.shut_down().await?;
+/// Starts the downloaded backup and replays segments. The server restarts whenever a segment comes
+/// from a server with other settings.
+pub(crate) struct Replayer<'a> {
+    build: &'a Build<'a>,
+    workspace: Workspace<'a>,
+    progress: &'a Progress,
+    downloads: Option<Prefetcher<'a>>,
+    logs: RelayLogs,
+    running: Option<Server>,
+    /// The binary log file of the current segment.
+    source: String,
+    /// The backup's transactions in the current segment and later ones.
+    ahead: GtidSet,
+    effort: ReplayEffort,
+    total: u128,
+    applied: u128,
+}
+
+impl<'a> Replayer<'a> {
+    pub(crate) fn new(
+        build: &'a Build<'a>,
+        workspace: Workspace<'a>,
+        progress: &'a Progress,
+    ) -> Self {
+        let wanted = build.gtids.subtract(&build.backup.gtids);
+        let segments = build.segments.clone();
+        Self {
+            build,
+            progress,
+            downloads: segments
+                .map(|it| Prefetcher::new(build.store, it, build.sizes, PREFETCH_BYTES)),
+            total: wanted.count(),
+            applied: 0,
+            logs: RelayLogs::new(workspace.relay_dir(), wanted),
+            workspace,
+            running: None,
+            source: String::new(),
+            ahead: GtidSet::default(),
+            effort: ReplayEffort::default(),
         }
-        workspace.origin = origin;
-        let server = match &mut running {
-            Some(server) => server,
-            None => running.insert(start_applier(build, &workspace, &mut logs).await?),
-        };
-        if !logs.accepts(&body.source) {
-            apply(server, &workspace, &mut logs, &mut effort).await?;
-            applied = total - logs.wanted.count();
+    }
+
+    /// Returns the next segment with wanted transactions, once the server is ready for it.
+    pub(crate) async fn next_segment(&mut self) -> Result<Option<Segment>, BackupError> {
+        while !self.logs.wanted.is_empty()
+            && let Some(downloads) = &mut self.downloads
+            && let Some(segment) = fetch(self.build, downloads, &mut self.effort).await?
+        {
+            let is_needed = !segment.header.gtids.intersect(&self.logs.wanted).is_empty();
+            let Some(body) = segment.header.body.clone().filter(|_| is_needed) else {
+                continue;
+            };
+            let origin = body.origin.map(|origin| *origin);
+            if self.running.is_some() && self.workspace.origin != origin {
+                self.take_server().await?.shut_down().await?;
+            }
+            self.workspace.origin = origin;
+            if self.running.is_none() {
+                let server = start_applier(self.build, &self.workspace, &mut self.logs).await?;
+                self.running = Some(server);
+            }
+            if !self.logs.accepts(&body.source) {
+                self.apply().await?;
+            }
+            self.source = body.source;
+            self.ahead = self.build.backup.gtids.subtract(&segment.header.before);
+            return Ok(Some(segment));
         }
+        Ok(None)
+    }
+
+    pub(crate) async fn append_segment(&mut self, segment: Segment) -> Result<(), BackupError> {
         let key = segment_key(segment.header.sequence);
         let operation = format!("write the relay log for segment {key}");
         let started = Instant::now();
-        let ahead = build.backup.gtids.subtract(&segment.header.before);
-        let content = segment.into_pieces(build.store);
-        logs = pieces::decompress(content, &operation, move |input| {
-            logs.append(input, body.source, ahead).map(|()| logs)
-        })
-        .await?;
-        effort.log_time += started.elapsed();
-        let read = total - logs.wanted.count();
-        if logs.bytes >= BATCH_BYTES {
-            apply(server, &workspace, &mut logs, &mut effort).await?;
-            applied = read;
+        let content = segment.into_pieces(self.build.store);
+        self.logs = pieces::decompress(content, &operation, self.log_writer()).await?;
+        self.effort.log_time += started.elapsed();
+        self.apply_if_full().await
+    }
+
+    /// Appends the next part of the current segment. Only the first may overlap the backup.
+    pub(crate) async fn append(
+        &mut self,
+        mut part: impl Read + Send + 'static,
+    ) -> Result<(), BackupError> {
+        let write = self.log_writer();
+        let written = blocking(move || write(&mut part)).await;
+        self.logs = written.map_err(BackupError::io("write the relay log"))?;
+        self.apply_if_full().await
+    }
+
+    /// The function gives the relay logs back.
+    fn log_writer(&mut self) -> impl FnOnce(&mut dyn Read) -> std::io::Result<RelayLogs> + use<> {
+        let (mut logs, source, ahead) = (
+            take(&mut self.logs),
+            self.source.clone(),
+            take(&mut self.ahead),
+        );
+        move |input| logs.append(input, source, ahead).map(|()| logs)
+    }
+
+    async fn apply_if_full(&mut self) -> Result<(), BackupError> {
+        if self.logs.bytes >= BATCH_BYTES {
+            self.apply().await?;
         }
         // Reading counts as half of the work, because one batch can span days of small segments.
-        progress.advance(read + applied, 2 * total);
+        let read = self.total - self.logs.wanted.count();
+        self.progress.advance(read + self.applied, 2 * self.total);
+        Ok(())
     }
-    let mut server = match running {
-        Some(server) => server,
-        None => workspace.start(&[]).await?,
-    };
-    apply(&mut server, &workspace, &mut logs, &mut effort).await?;
-    server
-        .execute("ALTER INSTANCE ENABLE INNODB REDO_LOG")
+
+    /// Applies everything that has been appended.
+    pub(crate) async fn apply(&mut self) -> Result<&Server, BackupError> {
+        let server = self.take_server().await?;
+        Ok(self.running.insert(server))
+    }
+
+    /// Like [`Self::apply`], for a caller that keeps or stops the server.
+    async fn take_server(&mut self) -> Result<Server, BackupError> {
+        let mut server = match self.running.take() {
+            Some(server) => server,
+            None => self.workspace.start(&[]).await?,
+        };
+        apply(
+            &mut server,
+            &self.workspace,
+            &mut self.logs,
+            &mut self.effort,
+        )
         .await?;
-    // The applier does not notice a missing transaction.
-    require_executed(&mut server, build, build.gtids).await?;
-    Ok(Replayed {
-        server,
-        last_commit: logs.last_commit,
-        memory_tables: logs.memory_tables,
-        effort,
-    })
+        self.applied = self.total - self.logs.wanted.count();
+        Ok(server)
+    }
+
+    pub(crate) async fn finish(mut self) -> Result<Replayed, BackupError> {
+        let mut server = self.take_server().await?;
+        server
+            .execute("ALTER INSTANCE ENABLE INNODB REDO_LOG")
+            .await?;
+        // The applier does not notice a missing transaction.
+        require_executed(&mut server, self.build, self.build.gtids).await?;
+        Ok(Replayed {
+            server,
+            last_commit: self.logs.last_commit,
+            memory_tables: self.logs.memory_tables,
+            effort: self.effort,
+        })
+    }
 }
 
 async fn fetch(

@@ -1,7 +1,7 @@
 //! Builds backup and restore Jobs. Each kind has one name per cluster, so the API server rejects a
 //! second Job. A Job runs one Pod once; the operator decides about retries.
 
-use api::{ContainerResources, RestoreSpec};
+use api::{BackupSpec, ContainerResources, RestoreSpec};
 use k8s_openapi::api::batch::v1::{Job, JobSpec};
 use k8s_openapi::api::core::v1::{
     PersistentVolumeClaimVolumeSource, PodAffinity, Volume, WeightedPodAffinityTerm,
@@ -16,7 +16,7 @@ use super::{
     ATTEMPT, BACKUP_UID, ValidatedBackup, cluster_argument, differences, ignore_arguments,
     mysql_address, resources,
 };
-use crate::hash::{SPEC_HASH, job_spec_hash, restore_target_hash};
+use crate::hash::{SPEC_HASH, job_spec_hash, recovery_id, restore_target_hash};
 use crate::labels::{Component, DO_NOT_DISRUPT, Labels, SAFE_TO_EVICT};
 use crate::pod::auxiliary::{AuxiliaryPod, workload_labels};
 use crate::pod::{self, environment, mount, read_only, to_strings};
@@ -52,15 +52,7 @@ pub fn backup_job(
     agent_image: &str,
 ) -> Job {
     let spec = &backup.spec;
-    let mut pod = AuxiliaryPod::new(cluster, Component::Backup, agent_image);
-    pod.keep_only_node_constraints();
-    if let Some(term) = store_node(&spec.store, &cluster.name) {
-        pod.spec.affinity.get_or_insert_default().pod_affinity = Some(PodAffinity {
-            required_during_scheduling_ignored_during_execution: Some(vec![term]),
-            preferred_during_scheduling_ignored_during_execution: None,
-        });
-    }
-    crate::architecture::constrain(&mut pod.spec, cluster, None);
+    let mut pod = pod_near_store(cluster, spec, Component::Backup, agent_image);
     pod.add_args(to_strings(["backup", "create"]));
     pod.add_store(&spec.store, StoreAccess::Write);
     pod.add_args([
@@ -85,11 +77,7 @@ pub fn backup_job(
     let scratch = Scratch::new(cluster, backup);
     let deadline = deadline_seconds(&scratch.size) + i64::from(request.replay_seconds);
     pod.add_volume(mount("scratch", SCRATCH_DIR), scratch.volume(scratch_pvc));
-    let amounts = spec
-        .resources
-        .clone()
-        .unwrap_or_else(|| resources::backup_job(&cluster.resources));
-    run_in_mysql_image(&mut pod, cluster, &amounts);
+    run_in_mysql_image(&mut pod, cluster, &scratch_resources(cluster, spec));
     let labels = workload_labels(cluster, Component::Backup);
     let mut metadata = owner::owned_metadata(cluster, names::backup_job(&cluster.name), labels);
     metadata.annotations = Some(annotations(cluster, BACKUP_UID, request.uid.clone()));
@@ -101,6 +89,64 @@ pub fn backup_job(
         }),
         status: None,
     }
+}
+
+/// Builds the Job of `kubectl katazuke recover`. If the plugin does not return to delete it, it ends
+/// and expires by itself.
+pub fn recovery_job(
+    cluster: &ValidatedCluster,
+    backup: &ValidatedBackup,
+    gtids: &str,
+    agent_image: &str,
+) -> Job {
+    let spec = &backup.spec;
+    let mut pod = pod_near_store(cluster, spec, Component::Recovery, agent_image);
+    pod.add_args(to_strings(["backup", "recover"]));
+    pod.add_store(&spec.store, StoreAccess::Read);
+    pod.add_args([cluster_argument(cluster), format!("--gtid={gtids}")]);
+    pod.add_volume(
+        mount("scratch", SCRATCH_DIR),
+        Scratch::new(cluster, backup).volume(None),
+    );
+    run_in_mysql_image(&mut pod, cluster, &scratch_resources(cluster, spec));
+    let name = names::recovery_job(&cluster.name, &recovery_id(gtids));
+    let mut metadata =
+        owner::owned_metadata(cluster, name, workload_labels(cluster, Component::Recovery));
+    // Setting this field can require the permission to update the owner's finalizers.
+    for owner in metadata.owner_references.iter_mut().flatten() {
+        owner.block_owner_deletion = None;
+    }
+    Job {
+        metadata,
+        spec: Some(JobSpec {
+            ttl_seconds_after_finished: Some(600),
+            ..job_spec(pod)
+        }),
+        status: None,
+    }
+}
+
+fn pod_near_store(
+    cluster: &ValidatedCluster,
+    spec: &BackupSpec,
+    component: Component,
+    agent_image: &str,
+) -> AuxiliaryPod {
+    let mut pod = AuxiliaryPod::new(cluster, component, agent_image);
+    pod.keep_only_node_constraints();
+    if let Some(term) = store_node(&spec.store, &cluster.name) {
+        pod.spec.affinity.get_or_insert_default().pod_affinity = Some(PodAffinity {
+            required_during_scheduling_ignored_during_execution: Some(vec![term]),
+            preferred_during_scheduling_ignored_during_execution: None,
+        });
+    }
+    crate::architecture::constrain(&mut pod.spec, cluster, None);
+    pod
+}
+
+fn scratch_resources(cluster: &ValidatedCluster, spec: &BackupSpec) -> ContainerResources {
+    let chosen = spec.resources.clone();
+    chosen.unwrap_or_else(|| resources::backup_job(&cluster.resources))
 }
 
 /// Builds the Job that restores onto the first instance's PVC. It has that instance's scheduling

@@ -12,6 +12,7 @@ mod long_archive;
 mod orderly_stop;
 mod parallel;
 mod point_in_time;
+mod recover;
 mod recreated_tables;
 mod search;
 mod settings;

@@ -1,28 +1,13 @@
 //! Runs the MySQL programs that produce and load a dump.
 
 use std::io::{self, Seek, Write};
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use dump::{Account, ClientOutput};
 use tempfile::TempDir;
 
-use crate::tier::Cluster;
-
-/// Writes a script that runs a program from the MySQL image.
-fn write_wrapper(directory: &Path, program: &str) -> PathBuf {
-    let root = std::env::var("KATAZUKE_MYSQL_ROOT").unwrap();
-    let path = directory.join(program.replace('/', "-"));
-    let script = format!(
-        "#!/bin/sh\nexec {root}/lib64/ld-linux-x86-64.so.2 --library-path \
-         {root}/usr/lib/x86_64-linux-gnu:{root}/usr/lib/mysql/private {root}/usr/{program} \"$@\"\n"
-    );
-    std::fs::write(&path, script).unwrap();
-    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
-    path
-}
+use crate::tier::{Cluster, wrappers::write_wrapper};
 
 fn run(command: &mut Command, input: &[u8]) -> Output {
     let mut file = tempfile::tempfile().unwrap();

@@ -109,7 +109,12 @@ impl Backups {
         }
     }
 
-    fn arguments(&self, subcommand: &str, paths: &[(&str, &Path)], more: &[&str]) -> Vec<String> {
+    pub(super) fn arguments(
+        &self,
+        subcommand: &str,
+        paths: &[(&str, &Path)],
+        more: &[&str],
+    ) -> Vec<String> {
         let paths = paths
             .iter()
             .map(|(name, path)| format!("--{name}={}", path.display()));

@@ -22,6 +22,7 @@ pub mod instance;
 pub mod jobs;
 pub mod pki;
 pub mod proxy;
+pub mod recover;
 pub mod segments;
 pub mod source;
 pub mod standby;

@@ -126,3 +126,16 @@ pub fn client_program(name: &str) -> Command {
         .arg("--no-defaults");
     command
 }
+
+/// Writes a script that runs a program from the MySQL image.
+pub fn write_wrapper(directory: &Path, program: &str) -> PathBuf {
+    let root = std::env::var("KATAZUKE_MYSQL_ROOT").unwrap();
+    let path = directory.join(program.replace('/', "-"));
+    let script = format!(
+        "#!/bin/sh\nexec {root}/lib64/ld-linux-x86-64.so.2 --library-path \
+         {root}/usr/lib/x86_64-linux-gnu:{root}/usr/lib/mysql/private {root}/usr/{program} \"$@\"\n"
+    );
+    fs::write(&path, script).unwrap();
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+    path
+}

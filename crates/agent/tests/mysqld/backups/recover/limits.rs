@@ -1,0 +1,131 @@
+//! Unusual tables and statements, which are either put back exactly or refused.
+
+use super::{admin, assert_like_twin, mistake, numbers, on_both, rows, run, summary};
+use crate::backups::{archive, assert_contains};
+use crate::tier::Cluster;
+use crate::tier::recover::{AdminClient, apply};
+
+const SETTINGS: [&str; 5] = [
+    "sql_mode=ANSI,TRADITIONAL,NO_BACKSLASH_ESCAPES",
+    "lower_case_table_names=1",
+    "binlog_row_image=MINIMAL",
+    "default_time_zone=+09:00",
+    "log_bin_trust_function_creators=OFF",
+];
+const SCHEMA: &str = "CREATE TABLE emptied (id SERIAL, v TEXT);
+    CREATE TABLE `é`` t` (k BINARY(3), n BIGINT UNSIGNED, e ENUM('🧹', 'b'), u INT UNIQUE,
+      virt INT AS (u + 1), kept INT AS (u * 2) STORED, PRIMARY KEY (k, n),
+      at TIMESTAMP DEFAULT '2020-01-01 00:00:00' ON UPDATE CURRENT_TIMESTAMP);
+    INSERT INTO `é`` t` (k, n, e, u) VALUES ('a', 18446744073709551615, 1, 1), ('b', 1, 2, 2);
+    CREATE TABLE tree (id INT PRIMARY KEY, up INT, FOREIGN KEY (up) REFERENCES Tree (ID) ON DELETE CASCADE);
+    INSERT INTO tree VALUES (5, 5), (2, 5), (9, 2), (1, NULL);
+    CREATE TABLE days (day DATE PRIMARY KEY, v INT) PARTITION BY KEY () PARTITIONS 1;
+    INSERT INTO days VALUES ('2020-01-01', 1), ('2020-01-02', 2);
+    CREATE TABLE keyless (v INT); INSERT INTO keyless VALUES (1), (1), (1), (2)";
+const PLAIN: [&str; 6] = ["fired", "widened", "narrowed", "moved", "gone", "audited"];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_table_is_exact_or_refused_with_its_reason() {
+    let (cluster, backups, archiver) =
+        archive(Cluster::start_writable_with(1, &SETTINGS).await).await;
+    backups.create(&cluster, &[0], &["--name=base"]).await;
+    let client = &mut admin(&cluster, 0).await;
+    run(client, "CREATE DATABASE twin; SET NAMES utf8mb4").await;
+    on_both(client, SCHEMA).await;
+    on_both(
+        client,
+        &format!("INSERT INTO emptied SELECT i, 'old' FROM {}", numbers(50)),
+    )
+    .await;
+    for table in PLAIN {
+        let create = format!(
+            "CREATE TABLE {table} (id INT PRIMARY KEY, v INT); INSERT INTO {table} VALUES (1, 1)"
+        );
+        run(client, &create).await;
+    }
+    let others = "CREATE TRIGGER a BEFORE INSERT ON fired FOR EACH ROW SET NEW.v=0;
+        CREATE TRIGGER b BEFORE INSERT ON audited FOR EACH ROW SET NEW.v=0;
+        CREATE DATABASE other CHARSET latin1; CREATE TABLE other.z (id SERIAL, f FLOAT DEFAULT 1234567);
+        CREATE TABLE other.a (id SERIAL, FOREIGN KEY (id) REFERENCES z (id));
+        CREATE TABLE other.unused (id SERIAL); CREATE VIEW other.v AS SELECT 1 AS one;
+        INSERT INTO other.z () VALUES (); INSERT INTO other.a VALUES (1)";
+    run(client, others).await;
+    let script = "UPDATE `é`` t` SET u=u+10; TRUNCATE Emptied; DELETE FROM `é`` t`;
+        DELETE FROM tree WHERE id=5; DELETE FROM days WHERE v=1; ALTER TABLE days TRUNCATE PARTITION ALL;
+        DELETE FROM keyless WHERE v=1 LIMIT 2; DELETE FROM fired; DELETE FROM widened;
+        ALTER TABLE narrowed DROP v; UPDATE moved SET id=2; DELETE FROM gone; DROP TABLE audited;
+        DROP DATABASE other; INSERT INTO w VALUES (1); RENAME TABLE w TO x";
+    let gtids = mistake(client, script).await;
+    let later = format!("REPLACE INTO emptied SELECT i, 'new' FROM {}", numbers(20));
+    on_both(client, &later).await;
+    run(client, "ALTER TABLE widened ADD c INT; DROP TABLE gone").await;
+    archiver.wait_for_round().await;
+
+    let primary = AdminClient::new(&cluster.instances[0]);
+    backups.find_damage(primary.instance, &gtids).await.unwrap();
+    backups.save_rows(&primary, "r").await.unwrap();
+    let report = apply(&primary, "r").await.unwrap();
+    assert_eq!(
+        summary(&report),
+        [
+            "audited 1/0/0 it had triggers",
+            "days 2/0/2",
+            "emptied 50/0/30 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20",
+            "fired 1/0/0 it has triggers",
+            "gone 1/0/0 it has been dropped or renamed since",
+            "keyless 2/0/0 it has no primary key",
+            "moved 1/0/0 primary key values were changed",
+            "narrowed 1/0/0 its columns",
+            "other.a 1/0/1",
+            "other.unused 0/0/0",
+            "other.z 1/0/1",
+            "tree 3/0/3",
+            "widened 1/0/0 its columns",
+            "é t 2/2/4",
+        ]
+    );
+    let omitted = [
+        "views, routines",
+        "`w` are not removed",
+        "RENAME TABLE w",
+        "narrowed DROP v",
+    ];
+    assert_contains(&report.omissions.concat(), &omitted);
+    assert_like_twin(client, "*", &["emptied", "`é`` t`", "tree", "days"]).await;
+    for (query, expected) in [
+        ("SELECT COUNT(*) FROM r.emptied WHERE v='old'", "50"),
+        ("SELECT v FROM r.narrowed", "1"),
+        ("SELECT DEFAULT(f) FROM other.z", "1234567"),
+        (
+            "SELECT COUNT(*) FROM r.katazuke_definitions WHERE definition LIKE 'CREATE%'",
+            "6",
+        ),
+    ] {
+        assert_eq!(rows(client, query).await, [[expected]], "{query}");
+    }
+
+    // The advice for conflicts and refused tables.
+    let create =
+        "SELECT definition INTO @s FROM r.katazuke_definitions WHERE name LIKE 'TABLE%audited`'";
+    let advice = format!(
+        "UPDATE r.emptied SET id=id+1000 WHERE katazuke_state='conflict'; DROP TRIGGER a;
+         {create}; PREPARE s FROM @s; EXECUTE s; INSERT INTO keyless SELECT * FROM r.keyless"
+    );
+    run(client, &advice).await;
+    let summary = summary(&apply(&primary, "r").await.unwrap());
+    assert_eq!(
+        summary[..4],
+        [
+            "audited 1/0/1",
+            "days 2/0/2",
+            "emptied 50/0/50",
+            "fired 1/0/1"
+        ]
+    );
+    assert_like_twin(client, "*", &["keyless"]).await;
+
+    // A copy that differs from the Job's rows is not accepted.
+    run(client, "DELETE FROM r.katazuke_recovery").await;
+    let error = backups.save_rows(&primary, "r").await.unwrap_err();
+    assert_contains(&error.to_string(), &["`emptied` differ"]);
+}

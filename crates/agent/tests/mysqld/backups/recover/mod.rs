@@ -1,0 +1,97 @@
+//! `recover`: the database `shop` suffers mistakes, and must end up like `twin`, which has none.
+
+mod generated;
+mod limits;
+
+use gtid::GtidSet;
+use mysql_async::{Conn, Row, prelude::Queryable};
+use recovery::Report;
+
+use crate::tier::Cluster;
+
+async fn admin(cluster: &Cluster, ordinal: usize) -> Conn {
+    cluster.instances[ordinal].admin_client().await.unwrap()
+}
+
+async fn run(client: &mut Conn, script: &str) {
+    for statement in script.split(';') {
+        let result = client.query_drop(statement).await;
+        result.unwrap_or_else(|error| panic!("{statement}: {error}"));
+    }
+}
+
+async fn on_both(client: &mut Conn, script: &str) {
+    run(client, &format!("USE twin; {script}; USE shop; {script}")).await;
+}
+
+/// Runs statements in `shop`, and returns their GTIDs. A tag tells them from those of other sessions.
+async fn mistake(client: &mut Conn, script: &str) -> GtidSet {
+    let tagged = async |client: &mut Conn| {
+        let all: String = client
+            .query_first("SELECT @@gtid_executed")
+            .await
+            .unwrap()
+            .unwrap();
+        let (all, mut tagged) = (all.parse::<GtidSet>().unwrap(), GtidSet::new());
+        for (uuid, tag, interval) in all.intervals().filter(|it| it.1.is_some()) {
+            tagged.insert_interval(uuid, tag.cloned(), interval);
+        }
+        tagged
+    };
+    let before = tagged(client).await;
+    let script =
+        format!("USE shop; SET gtid_next='AUTOMATIC:bad'; {script}; SET gtid_next=AUTOMATIC");
+    run(client, &script).await;
+    tagged(client).await.subtract(&before)
+}
+
+/// The binary protocol does not round a `FLOAT`.
+async fn rows(client: &mut Conn, query: &str) -> Vec<Vec<String>> {
+    let rows: Vec<Row> = client.exec(query, ()).await.unwrap();
+    let texts = |row: Row| row.unwrap().iter().map(|it| it.as_sql(false)).collect();
+    let mut rows: Vec<Vec<String>> = rows.into_iter().map(texts).collect();
+    rows.sort();
+    rows
+}
+
+async fn assert_like_twin(client: &mut Conn, list: &str, tables: &[&str]) {
+    for table in tables {
+        let expected = rows(client, &format!("SELECT {list} FROM twin.{table}")).await;
+        let found = rows(client, &format!("SELECT {list} FROM shop.{table}")).await;
+        assert_eq!(
+            found.iter().zip(&expected).find(|(a, b)| a != b),
+            None,
+            "{table}"
+        );
+        assert_eq!(found.len(), expected.len(), "{table}");
+    }
+}
+
+/// For each table: deleted/changed/restored, the conflicts, and the first words of a refusal.
+fn summary(report: &Report) -> Vec<String> {
+    let lines = report.tables.iter().map(|it| {
+        let name = it.table.replace("`shop`.", "").replace('`', "");
+        let mut words = vec![format!(
+            "{name} {}/{}/{}",
+            it.deleted, it.changed, it.restored
+        )];
+        assert_eq!(it.conflicting_keys.len() as u64, it.conflicts);
+        words.extend(it.conflicting_keys.clone());
+        words.extend(
+            it.refusal
+                .and_then(|it| it.split(',').next())
+                .map(str::to_owned),
+        );
+        words.join(" ")
+    });
+    let mut lines: Vec<String> = lines.collect();
+    lines.sort();
+    lines
+}
+
+/// A derived table whose column `i` counts from 1.
+fn numbers(count: u32) -> String {
+    format!(
+        "JSON_TABLE(CONCAT('[0', REPEAT(',0', {count} - 1), ']'), '$[*]' COLUMNS (i FOR ORDINALITY)) AS n"
+    )
+}

@@ -1,0 +1,104 @@
+//! Runs a recovery in place of the kubectl plugin.
+
+use std::{cell::RefCell, collections::BTreeSet, fs, io, process::Stdio};
+
+use backup::{BackupError, Command, Progress};
+use gtid::GtidSet;
+use recovery::{CLIENT_ARGUMENTS, EXPORT_FILE, Primary, Recovery, Report};
+
+use super::backup::{Backups, parse};
+use super::{instance::Instance, wrappers::write_wrapper};
+
+/// `katazuke agent mysql --admin` on an instance.
+pub struct AdminClient<'a> {
+    pub instance: &'a Instance,
+    /// If set, the input of each script breaks off unless the script is in this set, which it joins.
+    pub interrupted: Option<&'a RefCell<BTreeSet<Vec<u8>>>>,
+}
+
+impl<'a> AdminClient<'a> {
+    pub fn new(instance: &'a Instance) -> Self {
+        Self {
+            instance,
+            interrupted: None,
+        }
+    }
+}
+
+impl Primary for AdminClient<'_> {
+    async fn run(&self, mut script: &[u8]) -> io::Result<String> {
+        if self
+            .interrupted
+            .is_some_and(|it| it.borrow_mut().insert(script.to_vec()))
+        {
+            script = &script[..script.len() * 4 / 5];
+        }
+        let input = self.instance.path("script.sql");
+        fs::write(&input, script)?;
+        let output = tokio::process::Command::new(env!("CARGO_BIN_EXE_katazuke-agent"))
+            .args(["mysql", "--admin", "--client"])
+            .arg(write_wrapper(&self.instance.path(""), "bin/mysql"))
+            .arg("--run-dir")
+            .arg(self.instance.path("run"))
+            .arg("--")
+            .args(CLIENT_ARGUMENTS)
+            .stdin(Stdio::from(fs::File::open(input)?))
+            .output()
+            .await?;
+        if !output.status.success() {
+            return Err(io::Error::other(String::from_utf8_lossy(&output.stderr)));
+        }
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+
+    async fn require_space(&self, _row_bytes: u64) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn show_progress(&self, _stage: &str, _percent: u64) {}
+}
+
+impl Backups {
+    /// Runs the Job, with the settings of an instance.
+    pub async fn find_damage(
+        &self,
+        instance: &Instance,
+        gtids: &GtidSet,
+    ) -> Result<(), BackupError> {
+        let root = self.directory.path();
+        let paths = [
+            ("mysqld", &*self.path("mysqld")),
+            ("config-dir", &instance.path("config")),
+            ("scratch-dir", root),
+            ("run-dir", root),
+            ("tmp-dir", root),
+        ];
+        let more = ["--cluster=db/shop", &format!("--gtid={gtids}")];
+        let Command::Recover(options) = parse(&self.arguments("recover", &paths, &more)) else {
+            unreachable!()
+        };
+        Box::pin(backup::recover(&options, &Progress::default()))
+            .await
+            .map(drop)
+    }
+
+    /// Loads the result of the last Job, unless the database has one.
+    pub async fn save_rows(&self, primary: &AdminClient<'_>, database: &str) -> io::Result<Report> {
+        let recovery = Recovery { primary, database };
+        if recovery.find().await?.is_none() {
+            let read = |name: &str| backup::read_recovered(self.directory.path(), name);
+            let export = serde_json::from_slice(&read(EXPORT_FILE)?)?;
+            recovery
+                .load(&export, async |index| read(&index.to_string()))
+                .await?;
+        }
+        recovery.report(&recovery.find().await?.unwrap()).await
+    }
+}
+
+pub async fn apply(primary: &AdminClient<'_>, database: &str) -> io::Result<Report> {
+    let recovery = Recovery { primary, database };
+    let damage = recovery.find().await?.unwrap();
+    recovery.apply(&damage).await?;
+    recovery.report(&damage).await
+}

@@ -1,0 +1,180 @@
+//! `backup recover`: finds the rows that some transactions have deleted or changed.
+//!
+//! It replays the archive on scratch storage, and stops around each run of those transactions.
+//! Before a run, it copies the rows that the run may damage. Afterward, it exports those that differ.
+//! The binary log alone would not do: it has no cascades, and may have only the keys of the old rows.
+
+mod examiner;
+mod files;
+mod schema;
+mod statement;
+mod steps;
+mod suspects;
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use clap::Args;
+use gtid::{Gtid, GtidSet};
+use wire::backup::{RestoreSummary, SCRATCH_DIR};
+
+use crate::{
+    BackupError, Progress,
+    catalog::{Catalog, read_manifest},
+    cli::{MysqldOptions, PodOptions, StoreOptions},
+    create::scratch,
+    datadir,
+    format::{ClusterName, manifest::Series},
+    mysqld::{self, Workspace},
+    restore::{
+        build::Build,
+        locate::{self, RestorePlan},
+        plan::Target,
+        replay::Replayer,
+    },
+    store::Store,
+};
+use examiner::Examiner;
+pub use files::read_recovered;
+pub(crate) use files::{print, wait_until_unused};
+
+/// Arguments of `backup recover`.
+#[derive(Debug, Clone, Args)]
+pub struct RecoverOptions {
+    #[command(flatten)]
+    store: StoreOptions,
+    /// The cluster, as NAMESPACE/NAME/UID.
+    #[arg(long)]
+    cluster: String,
+    /// The transactions that did the damage.
+    #[arg(long)]
+    gtid: GtidSet,
+    /// Directory with room for one copy of the data and the damaged rows.
+    #[arg(long, default_value = SCRATCH_DIR)]
+    pub(crate) scratch_dir: PathBuf,
+    #[command(flatten)]
+    mysqld: MysqldOptions,
+    #[command(flatten)]
+    pub(crate) pod: PodOptions,
+}
+
+/// Leaves the result in the scratch directory, for [`read_recovered`].
+pub async fn recover(
+    options: &RecoverOptions,
+    progress: &Progress,
+) -> Result<RestoreSummary, BackupError> {
+    let root = Store::open(&options.store)?.for_job();
+    let store = locate::open_source(&root, &ClusterName::parse(&options.cluster)?).await?;
+    let series = Series::of(&mysqld::version(&options.mysqld).await?);
+    let plan = Box::pin(plan(&store, &options.gtid, series)).await?;
+    let backup = read_manifest(&store, &plan.backup.manifest.id).await?;
+    let _lock = scratch::acquire(&options.scratch_dir).await?;
+    let work_dir = scratch::work_dir(&options.scratch_dir);
+    let directory = work_dir.join("server");
+    datadir::recreate(&directory).await?;
+    let workspace = Workspace {
+        options: &options.mysqld,
+        directory: directory.clone(),
+        settings: backup.settings.clone(),
+        origin: None,
+    };
+    progress.begin("Downloading");
+    datadir::download(&store, &backup, &workspace.datadir(), progress).await?;
+
+    progress.begin("Replaying");
+    let build = Build {
+        store: &store,
+        backup: &backup,
+        segments: plan.segments.clone(),
+        sizes: &plan.sizes,
+        gtids: &plan.gtids,
+        databases: &[],
+        keeps_events: true,
+    };
+    let mut replayer = Replayer::new(&build, workspace, progress);
+    let mut examiner = Examiner::new(work_dir, &options.gtid);
+    while let Some(segment) = replayer.next_segment().await? {
+        if segment.header.gtids.intersect(&options.gtid).is_empty() {
+            replayer.append_segment(segment).await?;
+            examiner.forget_definitions();
+            continue;
+        }
+        for step in steps::split(&store, segment, &directory, &options.gtid).await? {
+            Box::pin(examiner.replay(&mut replayer, step)).await?;
+        }
+    }
+    replayer.finish().await?.server.discard().await?;
+    datadir::remove(&directory).await?;
+    examiner.finish()?;
+    Ok(RestoreSummary {
+        backup: backup.id,
+        ..RestoreSummary::default()
+    })
+}
+
+/// Plans a restore from a backup before the first of `gtids` to just after the last.
+async fn plan(store: &Store, gtids: &GtidSet, series: Series) -> Result<RestorePlan, BackupError> {
+    let catalog = Catalog::read(store).await?;
+    // Only the archive knows the order of transactions from different servers.
+    let mut ends = BTreeMap::new();
+    for (uuid, tag, interval) in gtids.intervals() {
+        let gtid = |number| Gtid::new(uuid, tag.cloned(), number);
+        let first = (gtid(interval.first()), None);
+        ends.entry((uuid, tag)).or_insert(first).1 = gtid(interval.last());
+    }
+    let mut starts = Vec::new();
+    for first in ends.values().filter_map(|it| it.0.clone()) {
+        let target = Target::BeforeGtid(first);
+        starts.push(locate::locate(store, &catalog, None, &target, series).await?);
+    }
+    let start = starts
+        .iter()
+        .find(|it| it.gtids.intersect(gtids).is_empty());
+    if let Some(backup) = start.map(|it| &it.backup.manifest) {
+        let needed = Series::of(&backup.mysql_version);
+        if needed != series {
+            return Err(BackupError::Unrestorable(format!(
+                "the transactions follow backup {} of MySQL {needed}, but the image has {series}. \
+                 Name a MySQL {needed} image with --image",
+                backup.id
+            )));
+        }
+        for last in ends.into_values().filter_map(|it| it.1) {
+            let target = Target::BeforeGtid(last.clone());
+            let mut plan =
+                locate::locate(store, &catalog, Some(&backup.id), &target, series).await?;
+            if let Some(cause) = &plan.inexact {
+                return Err(BackupError::Inexact(format!(
+                    "the recovered rows could be wrong, because {cause}. To inspect them, restore a \
+                     copy with --before-gtid and --accept-inexact"
+                )));
+            }
+            plan.gtids.insert(last);
+            if plan.gtids.contains(gtids) {
+                return Ok(plan);
+            }
+        }
+    }
+    Err(BackupError::Unrestorable(
+        "the GTID set is empty, or its transactions are not in one history. Use a set that backup \
+         search has printed"
+            .to_owned(),
+    ))
+}
+
+impl From<copy::Error> for BackupError {
+    fn from(error: copy::Error) -> Self {
+        let is_full = matches!(
+            error,
+            copy::Error::Rejected {
+                code: 1021 | 1114 | 3675,
+                ..
+            }
+        );
+        let reason = if is_full {
+            wire::backup::VOLUME_FULL
+        } else {
+            "MySQLError"
+        };
+        Self::other(reason, format!("failed to find the damaged rows: {error}"))
+    }
+}

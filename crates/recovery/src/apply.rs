@@ -1,0 +1,162 @@
+//! Puts saved rows back where the table still has exactly what the transaction left.
+
+use std::io;
+
+use wire::quote;
+
+use crate::export::in_batches;
+use crate::{Damage, Primary, Recovery, Table, join, prepared};
+
+/// Each script costs the start of a client, and follows a check of the table.
+const BATCHES_PER_SCRIPT: usize = 20;
+/// A row can depend on another, through a foreign key or a unique value. Each round resolves at least
+/// one level of such a chain.
+const ROUNDS_MAX: u32 = 50;
+
+/// Whether a table on the primary can take its rows.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    Ready,
+    MustBeCreated,
+    Refused(&'static str),
+}
+
+/// `signature` is `None` if the table does not exist.
+fn judge(table: &Table, signature: Option<&str>, triggers: u32) -> Verdict {
+    Verdict::Refused(match signature {
+        _ if table.key.is_empty() => "it has no primary key, so its rows cannot be told apart",
+        _ if table.has_changed_keys => {
+            "primary key values were changed, so the old rows would appear beside the new ones"
+        }
+        None if table.create.is_empty() => "it has been dropped or renamed since",
+        None if table.has_triggers => {
+            "it had triggers, which the application's writes would miss. Create it from \
+             katazuke_definitions, repeat --apply, and then create its triggers"
+        }
+        None => return Verdict::MustBeCreated,
+        Some(it) if it != table.signature => "its columns, primary key or engine have changed",
+        Some(_) if triggers > 0 => "it has triggers, which would fire for each row",
+        Some(_) => return Verdict::Ready,
+    })
+}
+
+impl<P: Primary> Recovery<'_, P> {
+    /// Leaves each row of an accepted table in the state `restored` or `conflict`.
+    pub async fn apply(&self, damage: &Damage) -> io::Result<()> {
+        let mut open = Vec::new();
+        for table in &damage.tables {
+            // A table that has been restored and is missing again was dropped on purpose.
+            if self.judge(table).await? == Verdict::MustBeCreated
+                && self.count(table).await?.restored == 0
+            {
+                self.create(table).await?;
+            }
+            open.push((table, u64::MAX));
+        }
+        for _ in 0..ROUNDS_MAX {
+            let mut has_advanced = false;
+            for (table, left) in &mut open {
+                self.apply_table(damage, table).await?;
+                let now_left = self.count(table).await?.left();
+                has_advanced |= now_left < std::mem::replace(left, now_left);
+            }
+            open.retain(|(_, left)| *left > 0);
+            if !has_advanced {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn judge(&self, table: &Table) -> io::Result<Verdict> {
+        let query = format!(
+            "SELECT JSON_ARRAY({}, (SELECT COUNT(*) FROM information_schema.triggers WHERE {}));",
+            table.name.signature(),
+            table
+                .name
+                .filter("event_object_schema", "event_object_table")
+        );
+        let (signature, triggers): (Option<String>, u32) =
+            serde_json::from_str(&self.run(query).await?.concat())?;
+        Ok(judge(table, signature.as_deref(), triggers))
+    }
+
+    async fn create(&self, table: &Table) -> io::Result<()> {
+        let select_database = format!("USE {};\n", quote::identifier(&table.name.database));
+        let statements = join(&table.create, &select_database, |it| prepared(it));
+        // Its parent may be created later.
+        let script = format!("SET foreign_key_checks=0;\n{statements}");
+        self.run(script).await.map(drop)
+    }
+
+    /// Begins with the last batch. That undoes repeated damage to a row in order. It also raises the
+    /// `AUTO_INCREMENT` counter of a truncated table at once, so that no more keys are taken.
+    async fn apply_table(&self, damage: &Damage, table: &Table) -> io::Result<()> {
+        let stage = format!("Putting back the rows of {}", table.name);
+        let batches: Vec<u64> = (0..table.batches).rev().collect();
+        for batches in batches.chunks(BATCHES_PER_SCRIPT) {
+            if self.judge(table).await? != Verdict::Ready {
+                break;
+            }
+            let batch_bytes = table.bytes / table.batches;
+            self.primary
+                .require_space(batch_bytes * batches.len() as u64)
+                .await?;
+            let percent = 100 - (batches[0] + 1) * 100 / table.batches;
+            self.primary.show_progress(&stage, percent);
+            let script = join(batches, "", |it| self.transaction(damage, table, *it));
+            self.run(script).await?;
+        }
+        Ok(())
+    }
+
+    /// The `UPDATE` locks a row before it compares the hash. `IGNORE` skips the rows that violate a
+    /// constraint, and hides nothing: a row counts as restored only if the table then has its values.
+    fn transaction(&self, damage: &Damage, table: &Table, batch: u64) -> String {
+        let (live, saved) = (&table.name, self.qualified(&table.saved_as));
+        let is_open = format!(
+            "{} AND s.katazuke_state<>'restored'",
+            in_batches(&(batch..batch + 1))
+        );
+        let has_parents = self.has_parents(damage, table);
+        let same_key = table.same_key("l", "s");
+        let [live_hash, saved_hash] = ["l", "s"].map(|it| table.hash(it));
+        let columns = join(table.written_columns(), ", ", |it| it.name.clone());
+        let assignments = join(table.written_columns(), ", ", |it| {
+            format!("l.{0}=s.{0}", it.name)
+        });
+        format!(
+            "BEGIN;
+             UPDATE IGNORE {saved} AS s STRAIGHT_JOIN {live} AS l ON {same_key} AND {is_open} \
+               AND s.katazuke_damage IS NOT NULL AND s.katazuke_damage={live_hash}{has_parents} \
+               SET {assignments};
+             INSERT IGNORE INTO {live} ({columns}) SELECT {columns} FROM {saved} AS s \
+               WHERE {is_open} AND s.katazuke_damage IS NULL{has_parents};
+             UPDATE {saved} AS s SET katazuke_state=IF({saved_hash}=\
+               (SELECT {live_hash} FROM {live} AS l WHERE {same_key}), 'restored', 'conflict') \
+               WHERE {is_open};
+             COMMIT;\n"
+        )
+    }
+
+    /// Holds back a row until its deleted parents are back. Otherwise, it could become the child of
+    /// a new row that has taken the parent's key.
+    fn has_parents(&self, damage: &Damage, table: &Table) -> String {
+        join(&table.foreign_keys, "", |key| {
+            let parents = damage.tables.iter().filter(|it| it.is_parent_of(key));
+            join(parents, "", |parent| {
+                let is_other_row = if parent.saved_as == table.saved_as {
+                    "p.katazuke_row<>s.katazuke_row"
+                } else {
+                    "TRUE"
+                };
+                format!(
+                    " AND (SELECT 1 FROM {} AS p WHERE {} AND {is_other_row} \
+                     AND p.katazuke_damage IS NULL AND p.katazuke_state<>'restored' LIMIT 1) IS NULL",
+                    self.qualified(&parent.saved_as),
+                    key.condition("s", "p")
+                )
+            })
+        })
+    }
+}
