@@ -286,7 +286,7 @@ async fn execute_sql_command(
         Command::SemiSync { k } => access::change_required_acks(context, revision, *k).await,
         Command::Open { k } => access::enable_writes(context, revision, *k).await,
         Command::ServeReads => access::enable_replica_reads(context).await,
-        Command::OpenReads => access::enable_primary_reads(context).await,
+        Command::OpenReads => access::enable_primary_reads(context, revision).await,
         Command::CloseReads => access::disable_client_access(context).await,
         Command::DiscardRelayLogs { kept } => discard::discard_relay_logs(context, kept).await,
         Command::EnsureApp => app_account::ensure(context).await,

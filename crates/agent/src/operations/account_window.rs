@@ -21,7 +21,7 @@ const RUNNABLE_EVENTS_QUERY: &str = "SELECT 1 FROM information_schema.events \
      WHERE status='ENABLED' AND @@global.event_scheduler='ON' LIMIT 1";
 
 /// [`close`] must follow, even after an error.
-pub(super) async fn open(context: &mut CommandSession<'_>) -> Result<(), SqlError> {
+pub(crate) async fn open(context: &mut CommandSession<'_>) -> Result<(), SqlError> {
     let was_offline = context.observe().await?.offline;
     // Disabling `super_read_only` restarts the event scheduler, and `read_only` does not stop an
     // event with a privileged definer from writing an errant transaction.

@@ -8,11 +8,11 @@ use crate::observed::{ClientAccess, Observed, ReadPolicy, ReplicaShortagePolicy,
 use crate::reason::{
     OpeningReason, PrimaryReason, Reason, ServingReason, StandbyReason, StorageReason,
 };
-use crate::record::{Epoch, Ordinal};
+use crate::record::Ordinal;
 use crate::replication::classified::Classified;
 use crate::replication::semisync::{
-    active_ackers, attached_ackers, desired_acks, is_fully_replicated, may_have_enough_ackers,
-    min_ackers_to_raise_acks, responsive_ackers,
+    active_ackers, attached_ackers, awaits_initial_acks, desired_acks, is_fully_replicated,
+    may_have_enough_ackers, min_ackers_to_raise_acks, responsive_ackers,
 };
 use crate::replication::standby;
 use crate::replication::switchover::{needs_disk_full_switchover, switchover_blocker};
@@ -175,7 +175,7 @@ pub(super) fn judge_running_primary(observed: &Classified<'_>) -> Diagnosis {
     let acknowledging = active_ackers(observed).len();
     if k == 0
         && observed.spec.when_short == ReplicaShortagePolicy::Continue
-        && observed.record.epoch > Epoch(1)
+        && !awaits_initial_acks(observed)
     {
         let desired = desired_acks(observed.spec.replicas);
         if desired > 0 {

@@ -10,11 +10,13 @@ use crate::observed::{
     Agent, ClientAccess, Observed, ReadPolicy, ReplicaShortagePolicy, ReplicationErrorKind, Server,
     WaitDurations,
 };
-use crate::record::{Epoch, Ordinal};
+use crate::record::Ordinal;
 use crate::replication::classified::Classified;
 use crate::replication::primary_health::{PrimaryState, classify_primary};
 use crate::replication::routing::{is_misrouted, routes_writes_to};
-use crate::replication::semisync::{active_ackers, has_received_all, required_acks};
+use crate::replication::semisync::{
+    active_ackers, awaits_initial_acks, has_received_all, is_newly_restored, required_acks,
+};
 use crate::replication::slow_failover::is_primary_overtaken;
 use crate::replication::switchover::freeze::{is_primary_frozen, primary_with_failed_freeze};
 use crate::situation::degraded_reasons::is_acker_lagging;
@@ -266,23 +268,23 @@ pub(crate) fn lacks_ackers_for(observed: &Observed, milliseconds: u64) -> bool {
     observed.waits.too_few_ackers_milliseconds >= milliseconds && has_too_few_ackers(observed)
 }
 
-/// Whether `whenShort: Continue` applies now. A new cluster first waits for its initial k.
+/// Whether `whenShort: Continue` applies now. An empty cluster first waits for its initial k.
 /// Unreachable members may still acknowledge, so a writable primary must report stalled commits.
 pub fn should_fall_back_to_async(observed: &Observed) -> bool {
-    let record = &observed.record;
     let writes_blocked = |server: &Server| server.access != ClientAccess::Writes || server.stalled;
     observed.spec.when_short == ReplicaShortagePolicy::Continue
-        && (record.k > 0 || record.epoch > Epoch(1))
+        && !awaits_initial_acks(observed)
         && observed.primary_server().is_some_and(writes_blocked)
         && lacks_ackers_for(observed, CONTINUE_AFTER_MILLISECONDS)
 }
 
-/// Whether a primary that cannot accept writes yet may serve reads.
+/// Whether a primary that cannot accept writes yet may serve reads. Restored rows need no delay,
+/// because the backup has them too.
 pub fn may_serve_reads_early(observed: &Observed) -> bool {
-    let record = &observed.record;
+    let has_waited = observed.waits.unwritable_milliseconds >= READS_AFTER_MILLISECONDS;
     observed.spec.reads == ReadPolicy::Available
-        && (record.k > 0 || record.epoch > Epoch(1))
-        && observed.waits.unwritable_milliseconds >= READS_AFTER_MILLISECONDS
+        && !awaits_initial_acks(observed)
+        && (has_waited || is_newly_restored(observed))
         && timed_conditions(observed).unwritable
 }
 

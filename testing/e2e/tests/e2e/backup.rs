@@ -168,6 +168,48 @@ fn restores_a_dropped_table() {
 }
 
 #[test]
+fn a_restored_primary_serves_during_the_first_clone() {
+    let _store = ObjectStore::start(&test_bed().cluster).unwrap();
+    let source = backed_up_cluster("backup-serving", 1);
+    source.app_sql("CREATE TABLE orders (id INT PRIMARY KEY); INSERT INTO orders VALUES (1)");
+    wait_until_archived(&source, &source.executed_gtids());
+
+    // At 1 MiB/s, even the system tablespaces take over a minute to clone.
+    let copy = ClusterFixture::sibling(&source, "copy");
+    let mut spec = restore_spec(&source);
+    spec["replicas"] = json!(3);
+    spec["config"] = json!({"clone_max_data_bandwidth": "1"});
+    copy.apply_spec(&spec);
+    copy.wait_until("reads", |status| {
+        let available = status.condition("Available");
+        available.is_some_and(|it| it.reason == "ReadsOnly")
+    });
+    let client = copy.service_client("primary");
+    copy.wait_for_rows(&client, "SELECT id, @@super_read_only FROM orders", "1\t1");
+
+    spec["durability"] = json!({"whenShort": "Continue"});
+    copy.apply_spec(&spec);
+    let write_unprotected = |id: u32| {
+        copy.app_sql(&format!("INSERT INTO orders VALUES ({id})"));
+        let status = copy.wait_until("Unprotected", |it| it.situation() == "Unprotected");
+        assert_eq!((status.primary(), status.epoch()), (Some("copy-0"), 1));
+        assert_eq!(status.acker_incarnation("copy-1"), None);
+    };
+    write_unprotected(2);
+    let namespace = &copy.name.namespace;
+    test_bed().kill_mysqld(namespace, "copy-0").unwrap();
+    write_unprotected(3);
+
+    spec["config"] = json!({"clone_max_data_bandwidth": "0"});
+    copy.apply_spec(&spec);
+    wait_until_restored(&copy);
+    for pod in ["copy-0", "copy-1", "copy-2"] {
+        let query = "SELECT id FROM orders ORDER BY id";
+        copy.wait_for_rows(&copy.pod_client(pod), query, "1\n2\n3");
+    }
+}
+
+#[test]
 fn restores_declared_users_and_databases() {
     let _store = ObjectStore::start(&test_bed().cluster).unwrap();
     let source = backed_up_cluster("backup-users", 1);

@@ -10,8 +10,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use wire::{AgentState, CommandOutcome, RecordRevision, RejectionReason};
 
-use super::commit_empty;
 use super::promote::{reset_replication, set_semi_sync};
+use super::{app_account, commit_empty};
 use crate::error::CommandError;
 use crate::jobs::maintenance::events;
 use crate::jobs::semisync::external_replicas;
@@ -306,6 +306,7 @@ pub(crate) async fn enable_replica_reads(
 /// Enables client access on a primary that cannot accept writes yet (clustering.md, section 9).
 pub(crate) async fn enable_primary_reads(
     context: &mut CommandSession<'_>,
+    revision: RecordRevision,
 ) -> Result<CommandOutcome, CommandError> {
     let server = context.observe().await?;
     if server.replication.is_some() || !server.read_only {
@@ -314,6 +315,10 @@ pub(crate) async fn enable_primary_reads(
         ));
     }
     context.execute("SET GLOBAL offline_mode=OFF").await?;
+    // An account change disconnects readers, so a repeated command must not retry a failed one.
+    if server.offline {
+        app_account::ensure_for_reads(context, revision, server).await;
+    }
     context.observe().await?;
     Ok(CommandOutcome::Done)
 }

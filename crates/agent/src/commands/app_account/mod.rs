@@ -1,17 +1,18 @@
 //! `EnsureApp`: creates the application account and database from the mounted Secret.
 //!
 //! The statements are binlogged, so they need a writable primary with connected semi-sync replicas.
+//! The exception is [`ensure_for_reads`].
 //! Nothing is written if the account already works and is marked as the application account.
 
 mod statements;
 
 use std::time::{Duration, Instant};
 
-use wire::{CommandOutcome, ServerState};
+use wire::{CommandOutcome, RecordRevision, ServerState};
 
 use crate::error::CommandError;
 use crate::mysqld::credentials::{Credentials, LoginResult};
-use crate::operations::CommandSession;
+use crate::operations::{CommandSession, account_window};
 use crate::sql::app_account::AppAccount;
 use crate::sql::quote;
 use crate::sql::session::{STATEMENT_TIMEOUT, SqlError, first_text};
@@ -36,19 +37,46 @@ fn login_rejected_error(app: &Credentials, reason: &str) -> CommandError {
 pub(crate) async fn ensure(
     context: &mut CommandSession<'_>,
 ) -> Result<CommandOutcome, CommandError> {
-    let result = update(context).await;
+    let result = update_if_writable(context).await;
     lock(&context.running.state).app_error = result.as_ref().err().map(ToString::to_string);
     result
 }
 
-/// Applies the password policy, creates or updates the account and database if the login fails,
-/// then locks former accounts.
-async fn update(context: &mut CommandSession<'_>) -> Result<CommandOutcome, CommandError> {
-    let app = Credentials::read(&context.agent.options.app_dir)?;
+/// Lets the application read restored data, whose account has another cluster's password. This
+/// writes on a read-only primary, which is safe in the first epoch: k is 0, so there is no failover
+/// until the replicas have received everything. A failure must not keep other accounts from reading.
+pub(super) async fn ensure_for_reads(
+    context: &mut CommandSession<'_>,
+    revision: RecordRevision,
+    server: ServerState,
+) {
+    if revision.epoch > 1 || server.semi_sync.enabled || context.agent.published.is_standby() {
+        return;
+    }
+    let error = update(context, server).await.err().map(|it| it.to_string());
+    if let Some(error) = &error {
+        tracing::warn!(%error, "failed to update the application account before writes are enabled");
+    }
+    lock(&context.running.state).app_error = error;
+}
+
+async fn update_if_writable(
+    context: &mut CommandSession<'_>,
+) -> Result<CommandOutcome, CommandError> {
     let server = context.observe().await?;
     if server.read_only || server.offline || lock(&context.running.state).source.is_some() {
         return Err(CommandError::not_writable());
     }
+    update(context, server).await
+}
+
+/// Applies the password policy, creates or updates the account and database if the login fails,
+/// then locks former accounts.
+async fn update(
+    context: &mut CommandSession<'_>,
+    server: ServerState,
+) -> Result<CommandOutcome, CommandError> {
+    let app = Credentials::read(&context.agent.options.app_dir)?;
     let notices = &context.agent.notices;
     let settings = *lock(&context.agent.application_settings);
     let mut accounts = AppAccounts::read(&mut context.session, &app).await?;
@@ -171,11 +199,19 @@ async fn write_accounts(
             "not enough semi-sync replicas are connected",
         ));
     }
-    for statement in statements {
-        context
-            .session
-            .execute_with_timeout(statement, WRITE_TIMEOUT)
-            .await?;
-    }
-    Ok(())
+    let write = async {
+        if server.read_only {
+            account_window::open(context).await?;
+        }
+        for statement in statements {
+            context
+                .session
+                .execute_with_timeout(statement, WRITE_TIMEOUT)
+                .await?;
+        }
+        Ok::<_, SqlError>(())
+    };
+    let written = write.await;
+    account_window::close(context).await?;
+    Ok(written?)
 }

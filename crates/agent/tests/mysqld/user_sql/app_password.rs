@@ -195,3 +195,29 @@ async fn rejected_password_is_reported_and_never_tried() {
     assert!(!message.contains("weak"), "{message}");
     login(&cluster.instances[0], "app", FIRST).await.unwrap();
 }
+
+/// As after a restore, the data has another password than the Secret.
+#[tokio::test(flavor = "multi_thread")]
+async fn first_primary_serves_reads_with_the_password_of_the_secret() {
+    let cluster = Cluster::start_writable_with(1, &VALIDATION).await;
+    let before = cluster.query_server(0).await.executed;
+    cluster.stop(0).await;
+    cluster.boot(0).await;
+    // Other accounts can read even if MySQL rejects the password.
+    for (password, expected) in [("short", FIRST), (SECOND, SECOND)] {
+        cluster.execute(0, Command::CloseReads).await;
+        set_password(&cluster, password);
+        cluster.execute(0, Command::OpenReads).await;
+        assert_eq!(accepted(&cluster, 0).await, [expected]);
+        assert!(cluster.query_server(0).await.read_only);
+    }
+    // A clone that is already running gets the change from the binary log.
+    let after = cluster.query_server(0).await.executed;
+    assert_ne!(after, before);
+
+    cluster.increment_epoch();
+    cluster.execute(0, Command::CloseReads).await;
+    set_password(&cluster, THIRD);
+    cluster.execute(0, Command::OpenReads).await;
+    assert_eq!(cluster.query_server(0).await.executed, after);
+}

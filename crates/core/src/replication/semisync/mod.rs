@@ -1,5 +1,6 @@
 //! The semi-sync set K: which members may acknowledge, are attached or are proven fenced.
 
+mod first_epoch;
 mod reachability;
 
 use gtid::GtidSet;
@@ -9,10 +10,11 @@ use crate::observed::{
     ReplicaShortagePolicy, Seen, Server, Volume,
 };
 use crate::reason::{FencingGap, PromotionBlocker, RemovalWait, VerificationGap};
-use crate::record::{DurabilityLevel, Epoch, Member, Ordinal, Record, Version};
+use crate::record::{DurabilityLevel, Member, Ordinal, Record, Version};
 use crate::replication::no_op_gtids::required_gtids;
 use crate::requests::manual_fence;
 
+pub(crate) use first_epoch::{awaits_initial_acks, is_newly_restored};
 pub use reachability::responsive_ackers;
 pub(crate) use reachability::{may_have_enough_ackers, misses_heartbeats};
 
@@ -37,7 +39,7 @@ pub fn min_ackers_to_raise_acks(observed: &Observed) -> usize {
     let k = desired_acks(replicas);
     // This state results from `Continue`, or from scaling up a single instance.
     let may_be_lost = observed.spec.when_short == ReplicaShortagePolicy::Continue;
-    let was_lost = may_be_lost && record.k == 0 && record.epoch > Epoch(1);
+    let was_lost = may_be_lost && record.k == 0 && !awaits_initial_acks(observed);
     let desired = if k <= 1 || was_lost {
         k
     } else {
