@@ -12,6 +12,7 @@ use Tool::{Apt, Conda, CondaMysql, GoModule, Npm, Pip, Unpacked};
 pub const AGE: Tool = Apt(&[("age-keygen", "age")]);
 pub const CHROMIUM: Tool = Apt(&[("chromium", "chromium")]);
 pub const CURL: Tool = Apt(&[("curl", "curl")]);
+pub const JQ: Tool = Apt(&[("jq", "jq")]);
 pub const LUACHECK: Tool = Apt(&[("luacheck", "lua-check")]);
 pub const PERL: Tool = Apt(&[
     ("prove", "perl"),

@@ -10,19 +10,18 @@ use std::{
 use backup::{Command, Progress};
 use mysql_async::prelude::Queryable;
 use serde_json::Value;
-use testbed::host::{project_root, run};
-use tokio::task::block_in_place;
+use testbed::host::run;
 use wire::backup::{
     ArchiverStatus, CatalogStatus, EncryptionStatus, JobResult, KEY_INVALID, KEY_MISSING,
 };
 
+use super::manual_recovery::Recovery;
 use super::{assert_contains, fixture, insert, select, start_archiving, time_now};
 use crate::no_op_transactions::run_as_admin;
 use crate::tier::{
     Cluster,
     age_keys::AgeKey,
-    backup::{Archiver, Backups, parse, unstarted_cluster, wait_until},
-    wrappers::client_program,
+    backup::{Archiver, Backups, parse, unstarted_cluster},
     writers::{Writers, start_writers, wait_for_writes},
 };
 
@@ -112,63 +111,11 @@ fn encrypted_sizes(backups: &Backups, directory: &str) -> BTreeSet<usize> {
     sizes
 }
 
-/// Runs the guide's recipe on a copy of the store, and applies its binary logs to its data directory.
 async fn recover_by_recipe(backups: &Backups, keys: &Path, backup: &str) -> Vec<(u64, String)> {
-    let guide = fs::read_to_string(project_root().join("docs/guide/encryption.md")).unwrap();
-    let section = guide.split_once("## Recover without Katazuke").unwrap().1;
-    let block = section.split_once("```sh\n").unwrap().1;
-    let copy = backups.path("copy");
-    run(Process::new("cp")
-        .arg("-r")
-        .arg(backups.objects())
-        .arg(&copy))
-    .unwrap();
-    let mut recipe = Process::new("bash");
-    recipe.args(["-c", block.split_once("```").unwrap().0]);
-    recipe
-        .current_dir(&copy)
-        .env("KEYS", keys)
-        .env("BACKUP", backup);
-    block_in_place(|| run(&mut recipe)).unwrap();
-
-    let socket = copy.join("socket").display().to_string();
-    let mut mysqld = tokio::process::Command::new(backups.path("mysqld"));
-    mysqld.args([
-        "--no-defaults",
-        "--user=root",
-        "--skip-networking",
-        "--loose-mysqlx=OFF",
-    ]);
-    mysqld.args([
-        "--gtid-mode=ON",
-        "--enforce-gtid-consistency",
-        "--secure-file-priv=NULL",
-    ]);
-    mysqld.args([
-        "--skip-grant-tables",
-        "--log-error",
-        &format!("--socket={socket}"),
-    ]);
-    mysqld.arg(format!("--datadir={}/datadir", copy.display()));
-    let mut mysqld = mysqld.kill_on_drop(true).spawn().unwrap();
-    let options = mysql_async::OptsBuilder::default()
-        .socket(Some(&socket))
-        .user(Some("root"));
-    let connect = || mysql_async::Conn::new(options.clone());
-    wait_until("the recovered server", async || connect().await.is_ok()).await;
-
-    let script = copy.join("binlogs.sql");
-    let mut decode = client_program("mysqlbinlog");
-    decode.arg("--result-file").arg(&script);
-    run(decode.args(files_below(&copy.join("binlogs")))).unwrap();
-    let mut apply = client_program("mysql");
-    apply
-        .args(["--socket", &socket])
-        .stdin(fs::File::open(script).unwrap());
-    assert!(block_in_place(|| apply.status()).unwrap().success());
-    let rows = connect().await.unwrap().query(CONTENTS).await.unwrap();
-    mysqld.kill().await.unwrap();
-    rows
+    let recovery = Recovery::download(backups);
+    recovery.extract(keys, backup).unwrap();
+    recovery.replay().unwrap();
+    recovery.connect().await.query(CONTENTS).await.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]

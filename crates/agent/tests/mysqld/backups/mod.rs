@@ -9,6 +9,7 @@ mod exactness;
 mod fixture;
 mod key_changes;
 mod long_archive;
+mod manual_recovery;
 mod orderly_stop;
 mod parallel;
 mod point_in_time;
