@@ -5,13 +5,16 @@ use std::io;
 use wire::quote;
 
 use crate::export::in_batches;
-use crate::{Damage, Primary, Recovery, Table, join, prepared};
+use crate::{BATCH_ROWS_MAX, Damage, Primary, Recovery, Table, join, prepared};
 
 /// Each script costs the start of a client, and follows a check of the table.
 const BATCHES_PER_SCRIPT: usize = 20;
-/// A row can depend on another, through a foreign key or a unique value. Each round resolves at least
-/// one level of such a chain.
-const ROUNDS_MAX: u32 = 50;
+
+#[derive(Clone, Copy)]
+enum ForeignKeys {
+    Checked,
+    Unchecked,
+}
 
 /// Whether a table on the primary can take its rows.
 #[derive(Debug, PartialEq, Eq)]
@@ -28,6 +31,7 @@ fn judge(table: &Table, signature: Option<&str>, triggers: u32) -> Verdict {
         _ if table.has_changed_keys => {
             "primary key values were changed, so the old rows would appear beside the new ones"
         }
+        _ if table.was_altered => "the statement changed its columns or name, and not its rows",
         None if table.create.is_empty() => "it has been dropped or renamed since",
         None if table.has_triggers => {
             "it had triggers, which the application's writes would miss. Create it from \
@@ -53,10 +57,13 @@ impl<P: Primary> Recovery<'_, P> {
             }
             open.push((table, u64::MAX));
         }
-        for _ in 0..ROUNDS_MAX {
+        // A row can depend on another, through a foreign key or a unique value. Each round resolves
+        // at least one level of such a chain.
+        loop {
             let mut has_advanced = false;
             for (table, left) in &mut open {
-                self.apply_table(damage, table).await?;
+                self.apply_table(damage, table, ForeignKeys::Checked)
+                    .await?;
                 let now_left = self.count(table).await?.left();
                 has_advanced |= now_left < std::mem::replace(left, now_left);
             }
@@ -65,7 +72,34 @@ impl<P: Primary> Recovery<'_, P> {
                 break;
             }
         }
+        for (table, _) in &open {
+            if !self.lacks_only_dropped_parents(damage, table).await? {
+                return Ok(());
+            }
+        }
+        // These rows refer to each other in a cycle, or already had no parent before the drop.
+        for (table, _) in open {
+            self.apply_table(damage, table, ForeignKeys::Unchecked)
+                .await?;
+        }
         Ok(())
+    }
+
+    /// Whether the table was dropped with all its parents, and no new row has the key of a saved one.
+    async fn lacks_only_dropped_parents(&self, damage: &Damage, table: &Table) -> io::Result<bool> {
+        let dropped = || damage.tables.iter().filter(|it| !it.create.is_empty());
+        let mut keys = table.foreign_keys.iter();
+        let taken = format!(
+            "SELECT 1 FROM {} AS s STRAIGHT_JOIN {} AS l ON {} WHERE katazuke_state<>'restored' LIMIT 1;",
+            self.qualified(&table.saved_as),
+            table.name,
+            table.same_key("l", "s")
+        );
+        Ok(!table.create.is_empty()
+            && !table.foreign_keys.is_empty()
+            && keys.all(|key| dropped().any(|it| it.is_parent_of(key)))
+            && self.judge(table).await? == Verdict::Ready
+            && self.run(taken).await?.is_empty())
     }
 
     pub(crate) async fn judge(&self, table: &Table) -> io::Result<Verdict> {
@@ -91,9 +125,28 @@ impl<P: Primary> Recovery<'_, P> {
 
     /// Begins with the last batch. That undoes repeated damage to a row in order. It also raises the
     /// `AUTO_INCREMENT` counter of a truncated table at once, so that no more keys are taken.
-    async fn apply_table(&self, damage: &Damage, table: &Table) -> io::Result<()> {
+    async fn apply_table(
+        &self,
+        damage: &Damage,
+        table: &Table,
+        foreign_keys: ForeignKeys,
+    ) -> io::Result<()> {
         let stage = format!("Putting back the rows of {}", table.name);
-        let batches: Vec<u64> = (0..table.batches).rev().collect();
+        let (settings, has_parents) = match foreign_keys {
+            ForeignKeys::Checked => ("", self.has_parents(damage, table)),
+            ForeignKeys::Unchecked => ("SET foreign_key_checks=0;\n", String::new()),
+        };
+        let unfinished = format!(
+            "SELECT DISTINCT katazuke_row DIV {BATCH_ROWS_MAX} FROM {} \
+             WHERE katazuke_state<>'restored' ORDER BY 1 DESC;",
+            self.qualified(&table.saved_as)
+        );
+        let batches: Vec<u64> = self
+            .run(unfinished)
+            .await?
+            .iter()
+            .flat_map(|it| it.parse())
+            .collect();
         for batches in batches.chunks(BATCHES_PER_SCRIPT) {
             if self.judge(table).await? != Verdict::Ready {
                 break;
@@ -104,21 +157,20 @@ impl<P: Primary> Recovery<'_, P> {
                 .await?;
             let percent = 100 - (batches[0] + 1) * 100 / table.batches;
             self.primary.show_progress(&stage, percent);
-            let script = join(batches, "", |it| self.transaction(damage, table, *it));
-            self.run(script).await?;
+            let script = join(batches, "", |it| self.transaction(table, *it, &has_parents));
+            self.run(format!("{settings}{script}")).await?;
         }
         Ok(())
     }
 
     /// The `UPDATE` locks a row before it compares the hash. `IGNORE` skips the rows that violate a
     /// constraint, and hides nothing: a row counts as restored only if the table then has its values.
-    fn transaction(&self, damage: &Damage, table: &Table, batch: u64) -> String {
+    fn transaction(&self, table: &Table, batch: u64, has_parents: &str) -> String {
         let (live, saved) = (&table.name, self.qualified(&table.saved_as));
         let is_open = format!(
             "{} AND s.katazuke_state<>'restored'",
             in_batches(&(batch..batch + 1))
         );
-        let has_parents = self.has_parents(damage, table);
         let same_key = table.same_key("l", "s");
         let [live_hash, saved_hash] = ["l", "s"].map(|it| table.hash(it));
         let columns = join(table.written_columns(), ", ", |it| it.name.clone());
@@ -152,9 +204,11 @@ impl<P: Primary> Recovery<'_, P> {
                 };
                 format!(
                     " AND (SELECT 1 FROM {} AS p WHERE {} AND {is_other_row} \
-                     AND p.katazuke_damage IS NULL AND p.katazuke_state<>'restored' LIMIT 1) IS NULL",
+                     AND (p.katazuke_damage IS NULL OR {}) AND p.katazuke_state<>'restored' \
+                     LIMIT 1) IS NULL",
                     self.qualified(&parent.saved_as),
-                    key.condition("s", "p")
+                    key.condition("s", "p"),
+                    parent.has_changed_keys
                 )
             })
         })

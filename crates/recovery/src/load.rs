@@ -66,6 +66,19 @@ impl<P: Primary> Recovery<'_, P> {
             }
             left -= part.bytes;
         }
+        // A forced failover can have lost a part after its check.
+        let mut expected = vec![0; damage.tables.len()];
+        for rows in export.parts.iter().flat_map(|it| &it.rows) {
+            expected[rows.table] += rows.count;
+        }
+        let count =
+            |it: &Table| format!("SELECT COUNT(*) FROM {};\n", self.qualified(&it.saved_as));
+        let counts = self.run(join(&damage.tables, "", count)).await?;
+        if !counts.into_iter().eq(expected.iter().map(u64::to_string)) {
+            return Err(io::Error::other(
+                "the primary has lost some of the copied rows",
+            ));
+        }
         let definitions = join(export.definitions.iter().zip(1..), "", |(texts, id)| {
             let texts = quote::literals(texts);
             format!("REPLACE INTO {DEFINITIONS_TABLE} VALUES ({id}, {texts});\n")
@@ -105,7 +118,8 @@ impl<P: Primary> Recovery<'_, P> {
         let checks = part.rows.iter().map(|rows| {
             let table = &damage.tables[rows.table];
             let query = format!(
-                "SELECT COUNT(*), SUM({} ^ IFNULL(katazuke_damage, 0)) FROM {} AS s WHERE {};\n",
+                "SELECT COUNT(*), SUM({} ^ CAST(IFNULL(katazuke_damage, 0) AS UNSIGNED)) \
+                 FROM {} AS s WHERE {};\n",
                 table.hash("s"),
                 self.qualified(&table.saved_as),
                 in_batches(&rows.batches)

@@ -104,6 +104,8 @@ pub struct Table {
     pub bytes: u64,
     /// Some rows that count as deleted may only have got another key.
     pub has_changed_keys: bool,
+    /// All rows count as deleted, because they could not be compared after an `ALTER TABLE`.
+    pub was_altered: bool,
     /// If it was dropped, the statements that create its database and then, in it, the table.
     pub create: Vec<String>,
 }

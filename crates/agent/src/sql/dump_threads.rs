@@ -9,8 +9,8 @@ use tokio::time::{Instant, sleep};
 use super::accounts::{ignore_unknown_thread, kill_connection};
 use super::session::{Session, SqlError, column_texts};
 
-/// Only a dump thread that is blocked in a write takes longer. Its replica reads nothing, so it
-/// sends no ACKs either.
+/// Only a dump thread that is blocked in a write takes longer. Its replica reads little and sends
+/// few ACKs, and a fence cannot wait for it. `jobs::semisync::ack_receiver` covers the remaining risk.
 const GRACE_PERIOD: Duration = Duration::from_millis(1500);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 

@@ -218,6 +218,9 @@ impl Examiner {
                 logged.deleted
             )));
         }
+        if !is_comparable {
+            self.writer.saved(table)?.was_altered = true;
+        }
         if missing > 0 && suspect.effects.changes_keys {
             self.writer.saved(table)?.has_changed_keys = true;
         }

@@ -63,6 +63,7 @@ pub(super) async fn run(
         // Errors of the mysql client can quote binary data.
         Ok::<String, std::io::Error>(String::from_utf8_lossy(&stderr_bytes).into_owned())
     };
+    let read_output = output_and_status(read_output, exit_status);
     tokio::pin!(write_input, read_output);
     let mut input_done = false;
     let copied = loop {
@@ -71,14 +72,22 @@ pub(super) async fn run(
             () = &mut write_input, if !input_done => input_done = true,
         }
     };
-    let stderr = copied.map_err(|error| failed(&error.to_string()))?;
-    let status = exit_status.await;
     process.abort();
-    let code = exit_code(status.as_ref())
-        .ok_or_else(|| failed("the connection closed before the command exited"))?;
+    let (stderr, code) = copied.map_err(|error| failed(&error.to_string()))?;
     Ok(ExecResult {
         code,
         stderr: stderr.trim().to_owned(),
+    })
+}
+
+/// Also returns the exit code. If the connection breaks, kube ends the status but not the output.
+pub(super) async fn output_and_status<T>(
+    output: impl Future<Output = std::io::Result<T>>,
+    status: impl Future<Output = Option<Status>>,
+) -> std::io::Result<(T, u8)> {
+    let closed = || std::io::Error::other("the connection closed before the command exited");
+    tokio::try_join!(output, async {
+        exit_code(status.await.as_ref()).ok_or_else(closed)
     })
 }
 
@@ -103,7 +112,7 @@ async fn write_heartbeats(
 }
 
 /// The API server reports a non-zero exit code as a cause in a failure status.
-pub(super) fn exit_code(status: Option<&Status>) -> Option<u8> {
+fn exit_code(status: Option<&Status>) -> Option<u8> {
     let status = status?;
     if status.status.as_deref() == Some("Success") {
         return Some(0);
@@ -119,6 +128,12 @@ pub(super) fn exit_code(status: Option<&Status>) -> Option<u8> {
 mod tests {
     use super::*;
     use serde_json::{Value, json};
+
+    #[test]
+    fn a_broken_connection_ends_the_wait_for_output() {
+        let ended = output_and_status::<()>(std::future::pending(), async { None });
+        assert!(futures::FutureExt::now_or_never(ended).unwrap().is_err());
+    }
 
     #[test]
     fn reads_exit_code_from_exec_status() {

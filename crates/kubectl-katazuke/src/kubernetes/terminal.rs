@@ -9,7 +9,7 @@ use tokio::io::copy;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::api_error;
-use super::exec::exit_code;
+use super::exec::output_and_status;
 use crate::PluginError;
 use crate::backend::{ContainerRef, ExecResult};
 
@@ -80,17 +80,17 @@ pub(super) async fn run(
             resized.recv().await;
         }
     };
-    let copied = tokio::select! {
-        copied = async { copy(&mut output, &mut tokio::io::stdout()).await } => copied,
-        () = forward_input => Ok(0),
-        () = forward_resizes => Ok(0),
+    let copied = async {
+        tokio::select! {
+            copied = async { copy(&mut output, &mut tokio::io::stdout()).await } => copied,
+            () = forward_input => Ok(0),
+            () = forward_resizes => Ok(0),
+        }
     };
-    let status = exit_status.await;
+    let ended = output_and_status(copied, exit_status).await;
     drop(raw);
     process.abort();
-    copied.map_err(|error| failed(&error.to_string()))?;
-    let code = exit_code(status.as_ref())
-        .ok_or_else(|| failed("the connection closed before the command exited"))?;
+    let (_, code) = ended.map_err(|error| failed(&error.to_string()))?;
     let stderr = String::new();
     Ok(ExecResult { code, stderr })
 }

@@ -3,9 +3,10 @@
 use std::io;
 
 use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 use kube::api::DeleteParams;
-use manifests::backup::{CONTAINER, recovery_id, recovery_job};
+use manifests::backup::{CONTAINER, POD_LABEL, recovery_id, recovery_job};
 use manifests::names;
 use serde_json::json;
 use wire::{backup::VOLUME_FULL, layout};
@@ -94,7 +95,17 @@ impl<'a, B: Backend> ScratchJob<'a, B> {
         let backup = backup.ok_or_else(|| StepError::refused("spec.backup is invalid".to_owned()))?;
         let platform = Platform::read(&self.objects, &cluster.name_any()).await?;
         let job = platform.job(|image| recovery_job(&spec, backup, &self.args.gtid.to_string(), image));
-        self.objects.create::<Job>(&json!(job), &post_params()).await
+        self.objects.create::<Job>(&json!(job), &post_params()).await?;
+        // The operator keeps such a PVC only if the StorageClass retains volumes.
+        let reused = format!("{POD_LABEL}={}", spec.name);
+        if self.objects.list::<PersistentVolumeClaim>(&reused).await.is_ok_and(|it| !it.is_empty()) {
+            self.primary.show(&format!(
+                "The StorageClass retains volumes. After the recovery, delete the released \
+                 PersistentVolume whose claim begins with {}, and its disk.",
+                self.name
+            ));
+        }
+        Ok(())
     }
 
     async fn fail(&self, cause: &str) -> PluginError {

@@ -75,7 +75,7 @@ async fn each_table_is_exact_or_refused_with_its_reason() {
             "gone 1/0/0 it has been dropped or renamed since",
             "keyless 2/0/0 it has no primary key",
             "moved 1/0/0 primary key values were changed",
-            "narrowed 1/0/0 its columns",
+            "narrowed 1/0/0 the statement changed its columns or name",
             "other.a 1/0/1",
             "other.unused 0/0/0",
             "other.z 1/0/1",
@@ -108,13 +108,13 @@ async fn each_table_is_exact_or_refused_with_its_reason() {
     let create =
         "SELECT definition INTO @s FROM r.katazuke_definitions WHERE name LIKE 'TABLE%audited`'";
     let advice = format!(
-        "UPDATE r.emptied SET id=id+1000 WHERE katazuke_state='conflict'; DROP TRIGGER a;
+        "UPDATE emptied SET id=id+1000 WHERE v='new'; DROP TRIGGER a;
          {create}; PREPARE s FROM @s; EXECUTE s; INSERT INTO keyless SELECT * FROM r.keyless"
     );
     run(client, &advice).await;
-    let summary = summary(&apply(&primary, "r").await.unwrap());
+    let repeated = summary(&apply(&primary, "r").await.unwrap());
     assert_eq!(
-        summary[..4],
+        repeated[..4],
         [
             "audited 1/0/1",
             "days 2/0/2",
@@ -125,7 +125,20 @@ async fn each_table_is_exact_or_refused_with_its_reason() {
     assert_like_twin(client, "*", &["keyless"]).await;
 
     // A copy that differs from the Job's rows is not accepted.
-    run(client, "DELETE FROM r.katazuke_recovery").await;
+    run(
+        client,
+        "DELETE FROM r.katazuke_recovery; UPDATE r.emptied SET v='odd' WHERE id=9",
+    )
+    .await;
     let error = backups.save_rows(&primary, "r").await.unwrap_err();
     assert_contains(&error.to_string(), &["`emptied` differ"]);
+
+    let cycle = "ALTER TABLE other.z ADD FOREIGN KEY (id) REFERENCES a (id)";
+    run(client, cycle).await;
+    let gtids = mistake(client, "DROP TABLE other.a, other.z").await;
+    archiver.wait_for_round().await;
+    backups.find_damage(primary.instance, &gtids).await.unwrap();
+    backups.save_rows(&primary, "cycle").await.unwrap();
+    let report = apply(&primary, "cycle").await.unwrap();
+    assert_eq!(summary(&report), ["other.a 1/0/1", "other.z 1/0/1"]);
 }
