@@ -27,6 +27,10 @@ pub enum Command {
     Recovered { file: String },
     /// Find the earlier cluster that a new cluster of the same name should restore.
     FindPredecessor(FindPredecessorOptions),
+    /// Print the size and the last write of each cluster in a store, as JSON lines.
+    Usage(crate::former::UsageOptions),
+    /// Permanently delete a former cluster's backups and binary logs. Exits with code 3 if it refuses.
+    Delete(crate::former::DeleteOptions),
     /// Show the clusters, backups and restorable times in a store.
     List(ListOptions),
     /// Find transactions in the archived binary logs. Exits with code 8 if the search is incomplete.

@@ -14,6 +14,7 @@ mod estimate;
 pub mod events;
 mod exactness;
 mod format;
+mod former;
 mod instance;
 mod keys;
 mod list;

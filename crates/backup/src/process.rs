@@ -114,6 +114,8 @@ async fn run(command: &Command) -> ExitCode {
             run_job(&options.pod, &progress, job, JobResult::Predecessor).await
         }
         Command::Search(options) => crate::search::run(options).await,
+        Command::Usage(options) => report(crate::former::usage(options).await),
+        Command::Delete(options) => report(crate::former::delete(options).await),
         Command::List(options) => match crate::list(options).await {
             Ok(text) => {
                 print!("{text}");
@@ -124,6 +126,20 @@ async fn run(command: &Command) -> ExitCode {
                 ExitCode::FAILURE
             }
         },
+    }
+}
+
+fn report(outcome: Result<(), BackupError>) -> ExitCode {
+    /// As in the kubectl plugin.
+    const EXIT_REFUSED: u8 = 3;
+    let Err(error) = outcome else {
+        return ExitCode::SUCCESS;
+    };
+    eprintln!("{}", error.to_problem().message);
+    if matches!(error, BackupError::InvalidOption(_)) {
+        EXIT_REFUSED.into()
+    } else {
+        ExitCode::FAILURE
     }
 }
 

@@ -25,7 +25,8 @@ const DEADLINE: Duration = Duration::from_mins(2);
 
 fn start(flags: &str) -> Child {
     Command::new(env!("CARGO_BIN_EXE_katazuke"))
-        .args(["backup", "search", "--cluster=db/shop"])
+        .args(["backup", "search"])
+        .args((!flags.contains("--cluster")).then_some("--cluster=db/shop"))
         .args(flags.split_whitespace())
         .env_clear()
         .stdin(Stdio::piped())
@@ -233,4 +234,23 @@ async fn beside_the_archiver_a_search_runs_alone_and_needs_memory_and_a_client()
         .await;
     let last: Value = serde_json::from_str(text.lines().last().unwrap()).unwrap();
     assert_eq!((code, &last["report"]["matched"]), (0, &json!(4)));
+}
+
+#[tokio::test]
+async fn a_range_before_the_history_names_the_former_cluster() {
+    let (bucket, other) = (Bucket::copy().await, Bucket::copy().await);
+    let flags = format!("--cluster={CLUSTER} --until=2026-12-25T19:05:21Z --table=none");
+    let (code, text) = bucket.search(&flags).await;
+    assert!(
+        code == 0 && text.contains("before this cluster's history"),
+        "{text}"
+    );
+    let former = bucket.0.path().join("v1/db/shop/former");
+    fs::create_dir(&former).unwrap();
+    fs::rename(other.segment(0).parent().unwrap(), former.join("log")).unwrap();
+    let (code, text) = bucket.search(&flags).await;
+    assert!(
+        code == 8 && text.contains("Search db/shop/former with"),
+        "{text}"
+    );
 }

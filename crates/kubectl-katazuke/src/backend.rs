@@ -71,7 +71,7 @@ pub struct LogOptions {
     pub max_lines: i64,
 }
 
-/// The object kinds in a support bundle. Secret is deliberately absent.
+/// The object kinds that commands list, for example for a support bundle. Secret is deliberately absent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ResourceKind {
     Cluster,
@@ -84,6 +84,7 @@ pub enum ResourceKind {
     Deployment,
     /// Leader election Leases.
     Lease,
+    Job,
 }
 
 impl ResourceKind {
@@ -102,6 +103,7 @@ impl ResourceKind {
                 "poddisruptionbudgets",
             ),
             Self::Deployment => ("apps", "v1", "Deployment", "deployments"),
+            Self::Job => ("batch", "v1", "Job", "jobs"),
             Self::Lease => ("coordination.k8s.io", "v1", "Lease", "leases"),
         }
     }

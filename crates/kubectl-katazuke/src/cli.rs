@@ -293,15 +293,21 @@ pub enum BackupCommand {
         /// Name of the MySQLCluster
         cluster: String,
     },
-    /// Find a transaction in the archived binary logs, and print the command that restores to just before it
+    /// Find transactions in the archived binary logs, and print the commands that undo them
     Search(BackupSearchArgs),
+    /// List what deleted and replaced clusters have left in a store
+    ListFormer(crate::backup::ListFormerArgs),
+    /// Permanently delete the backups and binary logs of a former cluster
+    DeleteFormer(crate::backup::DeleteFormerArgs),
 }
 
 /// Arguments of `backup search`.
 #[derive(Debug, Args)]
 pub struct BackupSearchArgs {
-    /// Name of the MySQLCluster
+    /// Name of the MySQLCluster, or NAME/UID of a former cluster
     pub cluster: String,
+    #[command(flatten)]
+    pub store: crate::backup::StoreArgs,
     #[command(flatten)]
     pub filter: log_search::Filter,
 }

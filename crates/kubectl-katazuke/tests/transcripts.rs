@@ -6,6 +6,7 @@
 mod backup;
 mod baseline;
 mod fake_backend;
+mod former;
 mod import;
 mod search;
 

@@ -11,7 +11,7 @@ mod time;
 use std::time::Duration;
 
 pub use filter::{Filter, Kind};
-pub use report::{Match, Message, Report, RowCounts, TableRows, XaState};
+pub use report::{Group, Match, Message, Report, RowCounts, TableRows, XaState};
 pub use statement::Statement;
 pub use table::TablePattern;
 pub use time::TimeBound;

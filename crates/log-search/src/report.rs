@@ -41,9 +41,30 @@ pub struct Report {
     pub omitted_since: Option<Timestamp>,
     /// The match with the most selected rows, if it exceeded the limit.
     pub largest_omitted: Option<Match>,
+    /// The newest groups, in commit order. They include the matches that exceeded the limit.
+    pub groups: Vec<Group>,
     /// The first listed match that took effect and that a restore can stop before.
     pub restore_before_gtid: Option<String>,
     /// Set by the plugin.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restore_command: Option<String>,
+}
+
+/// Matches that took effect and follow each other closely, such as a DELETE in batches.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Group {
+    /// A restore stops before it. Its `restorable` and `counts_known` apply to the whole group.
+    pub first: Match,
+    pub until: Timestamp,
+    pub transactions: u64,
+    /// The rows that the filter selects, in all transactions and in the largest.
+    pub rows: RowCounts,
+    pub largest_rows: u64,
+    /// Exactly its transactions. `None` if the set is too long for a command line.
+    pub gtids: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recover_command: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restore_command: Option<String>,
 }

@@ -53,7 +53,8 @@ impl<'a> Statement<'a> {
                 vec![Kind::Insert, Kind::Update, Kind::Delete]
             }
             "CREATE" => vec![Kind::Ddl, Kind::Create],
-            "DROP" => vec![Kind::Ddl, Kind::Drop],
+            "DROP" if self.is(1, "INDEX") => vec![Kind::Ddl, Kind::Alter],
+            "DROP" if self.is(1, "TABLE|TABLES|DATABASE|SCHEMA") => vec![Kind::Ddl, Kind::Drop],
             "TRUNCATE" => vec![Kind::Ddl, Kind::Truncate],
             "RENAME" => vec![Kind::Ddl, Kind::Rename],
             "ALTER" => {

@@ -1,14 +1,15 @@
 //! Formats a report for a terminal.
 
-use crate::{Match, Report, RowCounts, XaState, table::quote};
+use crate::{Group, Match, Report, RowCounts, XaState, table::quote};
 
 const NO_MATCH_ADVICE: &str = "Check the names in --table, or try fewer filters or another time \
-    range. --kind delete includes neither drop nor truncate. If a foreign key deleted the rows, \
-    search for the parent table.";
+    range. --kind delete includes neither drop nor truncate. REPLACE usually counts as update. \
+    A dropped index, view or trigger needs --kind ddl, and a change by gh-ost or \
+    pt-online-schema-change --kind rename. If a foreign key deleted the rows, search for the \
+    parent table, without --min-rows.";
 
 impl Report {
-    /// `restore` is the command or the manifest lines that use `restore_before_gtid`.
-    pub fn to_text(&self, restore: &str) -> String {
+    pub fn to_text(&self) -> String {
         let mut lines = Vec::new();
         let width = self
             .matches
@@ -45,28 +46,19 @@ impl Report {
         if self.matched == 0 && self.complete {
             lines.push(NO_MATCH_ADVICE.to_owned());
         }
-        let is_target = |it: &&Match| Some(&it.gtid) == self.restore_before_gtid.as_ref();
-        if let Some(target) = self.matches.iter().find(is_target) {
-            // Routine changes often precede the mistake, and a restore to them would lack rows.
-            let largest = self.matches.iter().max_by_key(|it| row_count(it));
-            if let Some(largest) = largest.filter(|it| row_count(it) / 10 > row_count(target)) {
-                lines.extend([
-                    "Warning: this match is much larger than the one restored below. If it is the \
-                     mistake, use its GTID:"
-                        .to_owned(),
-                    row(largest),
-                ]);
-            }
-            let which = match self.matched {
-                1 => "this transaction".to_owned(),
-                _ => format!(
-                    "the match at {:.6} (for another, use its GTID)",
-                    target.time
-                ),
-            };
+        for (number, group) in (1..).zip(&self.groups) {
+            let title = format!("Group {number} of {}", self.groups.len());
             lines.push(String::new());
-            lines.push(format!("To restore a new cluster to just before {which}:"));
-            lines.extend(restore.lines().map(|line| format!("  {line}")));
+            lines.extend(describe_group(&title, group));
+        }
+        // An older archiver reports no groups.
+        if let ([], Some(command)) = (self.groups.as_slice(), &self.restore_command) {
+            lines.push(String::new());
+            lines.extend(offer(
+                "To restore a new cluster to just before the first restorable match (if a later \
+                 match is the mistake, use its GTID):",
+                command,
+            ));
         }
         // Any database user can choose the names in these lines.
         lines
@@ -79,10 +71,7 @@ impl Report {
         let (Some(from), Some(until)) = (self.searched_from, self.searched_until) else {
             return "The search is incomplete: nothing in the range could be searched.".to_owned();
         };
-        let rows = match self.rows.total() {
-            0 => String::new(),
-            _ => format!(" (rows: {})", counts(self.rows)),
-        };
+        let rows = rows_suffix(self.rows);
         let warning = if self.complete {
             ""
         } else {
@@ -92,6 +81,66 @@ impl Report {
             "{warning}Searched from {from:.0} to {until:.0}: {} of {} transactions matched{rows}.",
             self.matched, self.transactions
         )
+    }
+}
+
+fn describe_group(title: &str, group: &Group) -> Vec<String> {
+    let first = &group.first;
+    let mut lines = vec![match group.transactions {
+        1 => format!(
+            "{title}: 1 transaction at {:.6}: {}",
+            first.time,
+            changes(first)
+        ),
+        count => format!(
+            "{title}: {count} transactions from {:.6} to {:.6}{}. The first: {}",
+            first.time,
+            group.until,
+            rows_suffix(group.rows),
+            changes(first)
+        ),
+    }];
+    // Routine changes can precede the mistake without a pause.
+    if group.largest_rows / 10 > row_count(first) {
+        lines.push(format!(
+            "Warning: a transaction with {} rows is much larger than the first. If the smaller \
+             transactions are routine, exclude them with --min-rows.",
+            group.largest_rows
+        ));
+    }
+    if group.gtids.is_none() {
+        lines.push(
+            "Its GTID set is too long for a command line. To recover its rows, divide its period \
+             with --since and --until, and begin with the last part."
+                .to_owned(),
+        );
+    }
+    if let Some(command) = &group.recover_command {
+        lines.extend(offer(
+            "To recover the rows that it deleted or changed:",
+            command,
+        ));
+    }
+    if let Some(command) = &group.restore_command {
+        lines.extend(offer(
+            "To restore a new cluster to just before it:",
+            command,
+        ));
+    }
+    lines
+}
+
+fn offer(purpose: &str, command: &str) -> Vec<String> {
+    let indented = command.lines().map(|line| format!("  {line}"));
+    std::iter::once(purpose.to_owned())
+        .chain(indented)
+        .collect()
+}
+
+fn rows_suffix(rows: RowCounts) -> String {
+    match rows.total() {
+        0 => String::new(),
+        _ => format!(" (rows: {})", counts(rows)),
     }
 }
 

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests panic on failure")]
 
 use clap::Parser;
-use log_search::{Filter, Match, Report, RowCounts, Statement};
+use log_search::{Filter, Group, Match, Report, RowCounts, Statement};
 
 #[derive(Parser)]
 #[command(no_binary_name = true)]
@@ -142,6 +142,11 @@ fn a_statement_matches_every_table_that_it_may_affect() {
             "ALTER TABLE orders DROP KEY i, DROP c",
             true,
         ),
+        ("--kind=drop", "app", "DROP INDEX i ON orders", false),
+        ("--min-rows=9", "app", "DROP INDEX i ON orders", false),
+        ("--kind=alter", "app", "DROP INDEX i ON orders", true),
+        ("--kind=drop", "app", "DROP TRIGGER orders", false),
+        ("--kind=ddl", "app", "DROP VIEW orders", true),
         ("", "app", "DROP SCHEMA other", false),
         ("", "app", "DROP TABLE other.orders, orders_old", false),
         ("", "other", "DROP TABLE orders", false),
@@ -200,13 +205,12 @@ fn a_name_cannot_control_the_terminal() {
         matches: vec![found],
         ..Report::default()
     };
-    assert!(report.to_text("").contains("DROP TABLE `a [2J b c`"));
+    assert!(report.to_text().contains("DROP TABLE `a [2J b c`"));
 }
 
 #[test]
 fn a_much_larger_later_match_is_pointed_out() {
-    let deletion = |gtid: &str, deleted| Match {
-        gtid: gtid.to_owned(),
+    let deletion = |deleted| Match {
         tables: vec![log_search::TableRows {
             database: "app".to_owned(),
             table: "orders".to_owned(),
@@ -220,10 +224,13 @@ fn a_much_larger_later_match_is_pointed_out() {
     };
     for (later, expected) in [(3, false), (826, true)] {
         let report = Report {
-            matches: vec![deletion("a:1", 2), deletion("a:2", later)],
-            restore_before_gtid: Some("a:1".to_owned()),
+            groups: vec![Group {
+                first: deletion(2),
+                largest_rows: later,
+                ..Group::default()
+            }],
             ..Report::default()
         };
-        assert_eq!(report.to_text("").contains("much larger"), expected);
+        assert_eq!(report.to_text().contains("much larger"), expected);
     }
 }

@@ -83,15 +83,18 @@ impl Storage {
     async fn delete_abandoned(&self, catalog: &Catalog) -> Result<(), BackupError> {
         let mut unpublished = self.store.directories(DATA_DIR).await?;
         unpublished.retain(|id| catalog.backups.iter().all(|it| it.manifest.id != *id));
-        self.store.delete_matching(CLAIM_DIR, |_| true).await?;
-        let mut abandoned = BTreeSet::new();
+        // A retention lock protects the newest claims, which must not preserve older uploads.
+        let claims_deleted = self.store.delete_matching(CLAIM_DIR, |_| true).await;
         for id in unpublished {
+            if claims_deleted.is_err() {
+                self.store.delete_matching(CLAIM_DIR, |it| it == id).await?;
+            }
             if !self.store.exists(&manifest_key(&id)).await? {
                 tracing::info!(id, "deleting an incomplete backup");
-                abandoned.insert(id);
+                retention::delete_data(&self.store, &BTreeSet::from([id])).await?;
             }
         }
-        retention::delete_data(&self.store, &abandoned).await
+        claims_deleted.map(drop)
     }
 
     /// Deletes what a full store can do without. Returns whether that included a backup.
@@ -220,7 +223,7 @@ fn claim_key(id: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::tests::local_store;
+    use crate::store::{locking_bucket::Bucket, tests::local_store};
 
     #[tokio::test]
     async fn a_job_whose_pieces_were_deleted_as_abandoned_publishes_nothing() {
@@ -253,5 +256,26 @@ mod tests {
         let directories = storage.store.directories(DATA_DIR).await.unwrap();
         assert_eq!(directories, ["published"]);
         assert!(!root.path().join(manifest_key("late")).exists());
+    }
+
+    #[tokio::test]
+    async fn a_locked_claim_preserves_only_its_own_upload() {
+        let keys = ["claims/1", "claims/2", "data/1/0", "data/2/0"];
+        let (bucket, store, _secret) = Bucket::serve(keys.map(String::from)).await;
+        bucket.lock().unwrap().locked = Some("claims/2");
+        let storage = Storage {
+            store,
+            keep_for: SignedDuration::ZERO,
+            is_versioned: false,
+            has_deleted_at_start: false,
+        };
+        storage
+            .delete_abandoned(&Catalog::default())
+            .await
+            .unwrap_err();
+        assert_eq!(
+            bucket.lock().unwrap().keys,
+            ["claims/2", "data/2/0"].map(String::from).into()
+        );
     }
 }

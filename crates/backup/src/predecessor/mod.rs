@@ -161,7 +161,7 @@ impl Lineage {
     }
 
     /// Reads the other clusters as far as possible. Fails only if the store cannot be listed.
-    async fn survey_others(&self) -> Result<Vec<Namesake>, BackupError> {
+    pub(crate) async fn survey_others(&self) -> Result<Vec<Namesake>, BackupError> {
         let mut clusters = self.clusters().await?;
         clusters.retain(|it| *it != self.own);
         let mut namesakes = Vec::new();

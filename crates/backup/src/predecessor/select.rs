@@ -39,7 +39,10 @@ pub(super) fn unreadable(
     cluster: &ClusterName,
     ignored: &[String],
 ) -> BackupError {
-    if let BackupError::Store(message) | BackupError::Credentials(message) = &mut error {
+    if let BackupError::Store(message)
+    | BackupError::Credentials(message)
+    | BackupError::Other { message, .. } = &mut error
+    {
         *message = format!(
             "{}. If this persists and the data of cluster {cluster} is not needed, run {}",
             message.trim_end_matches('.'),

@@ -151,7 +151,7 @@ pub(crate) async fn locate(
     let end = read_header(store, newest.sequence).await;
     let window = catalog.describe_window(store, end.as_ref().ok()).await;
     let refuse = |problem: &str| BackupError::Unrestorable(format!("{target} {problem}. {window}"));
-    let mut listed = None;
+    let mut sizes = SegmentSizes::new();
     let segment = match (target, end) {
         (Target::Latest, end) => end?,
         (_, Ok(end)) if !target.is_reached_by(&end) => {
@@ -166,8 +166,8 @@ pub(crate) async fn locate(
             return Err(unarchived.to_error(&window));
         }
         _ => {
-            let existing = listed.insert(segments::list(store, 0).await?);
-            bisect(store, existing, target).await?
+            sizes = list_around(store, catalog, target).await?;
+            bisect(store, &sizes, target).await?
         }
     };
     if !target.is_within(&segment) {
@@ -184,8 +184,8 @@ pub(crate) async fn locate(
         identities.require("the restore", others.chain([&segment.keys]))?;
     }
     let (gtids, next_commit) = gtids_at_target(store, &segment, target).await?;
-    let early_end = if let (Target::Time(time), Some(sizes)) = (target, &listed) {
-        describe_early_end(store, sizes, &segment, *time, next_commit).await?
+    let early_end = if let Target::Time(time) = target {
+        describe_early_end(store, &segment, *time, next_commit).await?
     } else {
         None
     };
@@ -205,10 +205,9 @@ pub(crate) async fn locate(
     let is_replayed = gtids != backup.manifest.gtids;
     require_keys(backup, is_replayed.then_some(&segment))?;
     let segments = backup.manifest.first_segment..=segment.sequence;
-    let sizes = match listed {
-        Some(mut all) => all.split_off(segments.start()),
-        None => segments::list(store, *segments.start()).await?,
-    };
+    if !sizes.contains_key(segments.start()) {
+        sizes.extend(segments::list_range(store, segments.clone()).await?);
+    }
     if let Some(missing) = segments.clone().find(|it| !sizes.contains_key(it)) {
         let error = store.damaged(&segment_key(missing), "is missing");
         return Err(explain_expiry(store, &backup.manifest.id, error).await);
@@ -223,11 +222,25 @@ pub(crate) async fn locate(
     })
 }
 
+/// Lists the segments between the backups on both sides of the target. The whole archive would take
+/// hundreds of requests.
+async fn list_around(
+    store: &Store,
+    catalog: &Catalog,
+    target: &Target,
+) -> Result<SegmentSizes, BackupError> {
+    let backups = catalog.backups.iter();
+    let starts = backups.map(|it| (it.manifest.first_segment, 0)).collect();
+    let Boundary { before, found, .. } = narrow(store, &starts, target).await?;
+    let first = before.map_or(0, |it| it.sequence);
+    let last = found.map_or(u64::MAX, |it| it.sequence);
+    segments::list_range(store, first..=last).await
+}
+
 /// A restore to a time ends at the first later time in the archive. If that time is from the future,
 /// any number of wanted transactions can follow it.
 async fn describe_early_end(
     store: &Store,
-    sizes: &SegmentSizes,
     segment: &SegmentHeader,
     target: Timestamp,
     next_commit: Option<Timestamp>,
@@ -238,14 +251,13 @@ async fn describe_early_end(
     let evidence = if let Some(time) = written_at.filter(|it| end.duration_since(*it) > CLOCK_SKEW)
     {
         format!("the store received it at {time}")
-    } else if let Some(missed) = segments::find_missed_commit(store, sizes, segment, target).await?
-    {
+    } else if let Some(missed) = segments::find_missed_commit(store, segment, target).await? {
         format!(
             "a later transaction in segment {} was committed at {:.0}",
             missed.sequence, missed.committed_at
         )
     } else if written_at.is_none_or(is_late)
-        && let Some(found) = segments::find_clock_lead(store, sizes, segment).await?
+        && let Some(found) = segments::find_clock_lead(store, segment).await?
     {
         format!(
             "segment {} shows that the clock was {} s ahead",

@@ -5,7 +5,10 @@ use tempfile::TempDir;
 
 use super::{
     locate::locate,
-    plan::{Target, tests::at},
+    plan::{
+        Target,
+        tests::{at, backup},
+    },
 };
 use crate::{
     binlog::{HEADER_BYTES, Transaction, file_preamble, kind},
@@ -187,5 +190,24 @@ async fn a_clock_that_stayed_ahead_past_the_target_is_detected_by_its_correction
             let expected = "segment 5 shows that the clock was 995 s ahead";
             assert!(cause.ends_with(expected), "{role:?} {target}: {cause}");
         }
+    }
+}
+
+#[tokio::test]
+async fn only_the_segments_between_two_backups_are_listed() {
+    let rounds: Vec<Round<'_>> = (101..=130).map(|until| (&[][..], until)).collect();
+    let (_directory, store) = archive(Role::Primary, &rounds).await;
+    let backups = [("old", 2), ("base", 10), ("new", 20)];
+    let catalog = Catalog {
+        backups: backups.map(|(id, first)| backup(id, 0, "", first)).into(),
+        ..Catalog::default()
+    };
+    let target = Target::Time(at(116));
+    for (named, first) in [("base", 10), ("old", 2)] {
+        let plan = locate(&store, &catalog, Some(named), &target, Series::default())
+            .await
+            .unwrap();
+        assert_eq!(plan.segments, Some(first..=15));
+        assert!(plan.sizes.into_keys().eq(first..=20));
     }
 }

@@ -59,7 +59,7 @@ pub(crate) async fn run(options: &SearchOptions) -> ExitCode {
 }
 
 async fn search_and_print(options: &SearchOptions) -> Result<ExitCode, BackupError> {
-    let report = search_with_progress(options).await?;
+    let mut report = search_with_progress(options).await?;
     let code = if report.complete { 0 } else { EXIT_INCOMPLETE };
     match options.output {
         _ if options.container.beside_archiver => {
@@ -67,7 +67,11 @@ async fn search_and_print(options: &SearchOptions) -> Result<ExitCode, BackupErr
         }
         OutputFormat::Json => print_json(serde_json::to_string_pretty(&report)).await?,
         OutputFormat::Text => {
-            print(&report.to_text(&restore_spec(&options.store, &report))).await?;
+            for group in report.groups.iter_mut().filter(|it| it.first.restorable) {
+                let spec = restore_spec(&options.store, &report.cluster, &group.first.gtid);
+                group.restore_command = Some(spec);
+            }
+            print(&report.to_text()).await?;
         }
     }
     Ok(code.into())
@@ -100,7 +104,7 @@ async fn search_with_progress(options: &SearchOptions) -> Result<Report, BackupE
     }
 }
 
-async fn print_json(encoded: serde_json::Result<String>) -> Result<(), BackupError> {
+pub(crate) async fn print_json(encoded: serde_json::Result<String>) -> Result<(), BackupError> {
     let text = encoded.map_err(io::Error::from);
     print(&(text.map_err(BackupError::io("encode the output"))? + "\n")).await
 }
@@ -115,7 +119,7 @@ async fn print(text: &str) -> Result<(), BackupError> {
 }
 
 /// The lines for a new MySQLCluster. Names that only Kubernetes knows are placeholders.
-fn restore_spec(store: &StoreOptions, report: &Report) -> String {
+fn restore_spec(store: &StoreOptions, cluster: &str, gtid: &str) -> String {
     let url = if store.url.starts_with("file:") {
         "pvc://<PVC with this directory>/<path>"
     } else {
@@ -148,9 +152,7 @@ fn restore_spec(store: &StoreOptions, report: &Report) -> String {
         .iter()
         .filter_map(|(name, value)| Some(format!("      {name}: {}\n", (*value)?)));
     format!(
-        "spec:\n  restore:\n    store:\n{}    cluster: {}\n    beforeGtid: {}",
-        fields.collect::<String>(),
-        report.cluster,
-        report.restore_before_gtid.as_deref().unwrap_or_default()
+        "spec:\n  restore:\n    store:\n{}    cluster: {cluster}\n    beforeGtid: {gtid}",
+        fields.collect::<String>()
     )
 }

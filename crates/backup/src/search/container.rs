@@ -32,7 +32,7 @@ const MISSED_HEARTBEATS_MAX: u32 = 12;
 const CPU_SLICE: Duration = Duration::from_millis(5);
 
 #[derive(Debug, Clone, Args)]
-pub(super) struct Container {
+pub(crate) struct Container {
     /// Run for the kubectl plugin: protect the archiver, write JSON lines, and stop when standard
     /// input closes or falls silent.
     #[arg(long, hide = true)]
@@ -45,7 +45,7 @@ pub(super) struct Container {
 
 impl Container {
     /// Runs `search` alone, and only while the container has memory and the client is connected.
-    pub(super) async fn supervise<T>(
+    pub(crate) async fn supervise<T>(
         &self,
         search: impl Future<Output = Result<T, BackupError>>,
     ) -> Result<T, BackupError> {
@@ -63,7 +63,7 @@ impl Container {
         tokio::select! {
             outcome = search => outcome,
             outcome = watch_memory => outcome,
-            () = client_disconnect() => Err(stopped("the search stopped because its client disconnected")),
+            () = client_disconnect() => Err(stopped("the command stopped because its client disconnected")),
         }
     }
 
@@ -75,8 +75,8 @@ impl Container {
             Ok(()) => Ok(file),
             Err(TryLockError::Error(error)) => Err(BackupError::file("lock", &path)(error)),
             Err(TryLockError::WouldBlock) => Err(stopped(
-                "another search is running in the archiver's container, which has room for only \
-                 one. Wait for it to finish, or interrupt it",
+                "another search is running in the archiver's container, or a listing or deletion \
+                 of former backups. The container has room for only one. Wait for it to finish, or interrupt it",
             )),
         }
     }
@@ -84,7 +84,7 @@ impl Container {
     fn require_memory(&self, needed: u64) -> Result<(), BackupError> {
         match self.free_bytes() {
             Some(free) if free < needed => Err(stopped(format!(
-                "the archiver's container has {} of free memory, less than the {} that a search \
+                "the archiver's container has {} of free memory, less than the {} that this command \
                  needs to run safely. Try again, or raise \
                  spec.backup.archiverResources.limits.memory",
                 format_size(free),

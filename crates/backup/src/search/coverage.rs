@@ -102,6 +102,12 @@ impl Coverage {
             .collect()
     }
 
+    /// When this cluster began to archive, if the range starts earlier.
+    pub(super) fn history_start(&self) -> Option<Timestamp> {
+        let (sequence, start) = self.archive_start?;
+        (sequence == 0 && start > self.since).then_some(start)
+    }
+
     /// A range may exceed the archive. That makes a search incomplete if the archive has stopped
     /// advancing, or if it found nothing and older logs have expired.
     pub(super) fn finish(mut self, report: &mut Report) {
@@ -114,7 +120,7 @@ impl Coverage {
         let mut limits = Vec::new();
         if let Some((sequence, start)) = self.archive_start.filter(|_| from > self.since) {
             let cause = match sequence {
-                0 => "when archiving began",
+                0 => "when archiving began. The range begins before this cluster's history",
                 _ => "because older binary logs have expired",
             };
             limits.push((

@@ -3,22 +3,30 @@
 use std::{cmp::Reverse, collections::BTreeMap, mem, ops::RangeInclusive};
 
 use gtid::GtidSet;
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use log_search::{Filter, Match, Report, RowCounts, Statement, TableRows, XaState};
 
+use super::groups::{Class, Groups, Member};
 use crate::events::{self, Summary, TableChanges, Xa};
 
 const LISTED_TABLES_MAX: usize = 10;
 const PREPARED_MAX: usize = 10_000;
-/// The longest pause that is assumed between the transactions of a batch.
-const BATCH_PAUSE: SignedDuration = SignedDuration::from_mins(1);
+
+/// An open XA transaction.
+#[derive(Default)]
+struct Prepared {
+    /// Its position in the list.
+    position: Option<usize>,
+    member: Option<(Member, Match)>,
+}
 
 pub(super) struct Matches {
     filter: Filter,
     abandoned: GtidSet,
     restore_bases: Vec<GtidSet>,
-    /// The XIDs of the open XA transactions, with their position in the list.
-    prepared: BTreeMap<String, Option<usize>>,
+    /// By XID.
+    prepared: BTreeMap<String, Prepared>,
+    groups: Groups,
     commits_without_prepare: u64,
     most_rows: u64,
     report: Report,
@@ -35,6 +43,7 @@ impl Matches {
             abandoned,
             restore_bases: Vec::new(),
             prepared: BTreeMap::new(),
+            groups: Groups::default(),
             commits_without_prepare: 0,
             most_rows: 0,
             report: Report {
@@ -54,14 +63,17 @@ impl Matches {
             return;
         }
         self.report.transactions += 1;
-        let position = self.add_if_matching(summary);
+        if let Some(Xa::Prepare(xid)) = &summary.xa
+            && self.prepared.len() < PREPARED_MAX
+            && let Some(earlier) = self.prepared.insert(xid.clone(), Prepared::default())
+        {
+            // Its outcome is in a part of the archive that was not read.
+            self.settle(earlier, XaState::Prepared);
+        }
+        self.add_if_matching(summary);
         let (xid, state) = match &summary.xa {
             Some(Xa::Commit(xid)) => (xid, XaState::Committed),
             Some(Xa::Rollback(xid)) => (xid, XaState::RolledBack),
-            Some(Xa::Prepare(xid)) if self.prepared.len() < PREPARED_MAX => {
-                self.prepared.insert(xid.clone(), position);
-                return;
-            }
             Some(Xa::Prepare(_)) | None => return,
         };
         // The transaction stayed prepared on the new primary, and may have ended differently.
@@ -69,21 +81,71 @@ impl Matches {
             return;
         }
         match self.prepared.remove(xid) {
-            Some(Some(position)) => self.report.matches[position].xa = Some(state),
+            Some(prepared) => self.settle(prepared, state),
             None if state == XaState::Committed => self.commits_without_prepare += 1,
-            Some(None) | None => {}
+            None => {}
         }
     }
 
-    /// Returns the position in the list.
-    fn add_if_matching(&mut self, summary: &Summary) -> Option<usize> {
+    fn settle(&mut self, prepared: Prepared, state: XaState) {
+        let xa = Some(state);
+        if let Some(position) = prepared.position {
+            self.report.matches[position].xa = xa;
+        }
+        if let Some((member, found)) = prepared.member.filter(|_| state != XaState::RolledBack) {
+            self.groups.add(member, || Match { xa, ..found });
+        }
+    }
+
+    fn add_if_matching(&mut self, summary: &Summary) {
         let tables = summary.tables.iter();
         let rows = tables.fold(RowCounts::default(), |sum, it| sum + self.selected_rows(it));
         let mut statements = summary.statements.iter();
         let statement = statements.find(|it| self.filter.accepts_statement(&parse(it)));
         if !self.filter.accepts_rows(rows) && statement.is_none() && !summary.is_incomplete {
-            return None;
+            return;
         }
+        let position = self.add_to_list(summary, statement, rows);
+        let member = (!self.abandoned.contains_gtid(&summary.gtid)).then(|| {
+            let class = Class {
+                is_restorable: self.is_restorable(summary),
+                is_decoded: !summary.is_incomplete,
+                is_statement: statement.is_some(),
+            };
+            Member {
+                group: self.groups.assign(summary.committed_at, class),
+                number: self.report.matched,
+                gtid: summary.gtid.clone(),
+                time: summary.committed_at,
+                rows,
+            }
+        });
+        if let Some(Xa::Prepare(xid)) = &summary.xa
+            && self.prepared.contains_key(xid)
+        {
+            let member = member.map(|it| (it, self.describe(summary, statement)));
+            self.prepared
+                .insert(xid.clone(), Prepared { position, member });
+        } else if let Some(member) = member {
+            let mut groups = mem::take(&mut self.groups);
+            groups.add(member, || self.describe(summary, statement));
+            self.groups = groups;
+        }
+    }
+
+    fn is_restorable(&self, summary: &Summary) -> bool {
+        self.restore_bases
+            .iter()
+            .any(|it| !it.contains_gtid(&summary.gtid))
+    }
+
+    /// Returns the position in the list.
+    fn add_to_list(
+        &mut self,
+        summary: &Summary,
+        statement: Option<&events::Statement>,
+        rows: RowCounts,
+    ) -> Option<usize> {
         self.report.matched += 1;
         self.report.rows = self.report.rows + rows;
         let is_largest = rows.total() > self.most_rows;
@@ -129,12 +191,16 @@ impl Matches {
                 .filter(|it| !it.is_empty()),
             xa: matches!(summary.xa, Some(Xa::Prepare(_))).then_some(XaState::Prepared),
             abandoned: self.abandoned.contains_gtid(gtid),
-            restorable: self.restore_bases.iter().any(|it| !it.contains_gtid(gtid)),
+            restorable: self.is_restorable(summary),
         }
     }
 
     pub(super) fn finish(&mut self) -> Report {
+        for prepared in mem::take(&mut self.prepared).into_values() {
+            self.settle(prepared, XaState::Prepared);
+        }
         let mut report = mem::take(&mut self.report);
+        mem::take(&mut self.groups).finish(&mut report);
         let target = report
             .matches
             .iter()
@@ -146,14 +212,6 @@ impl Matches {
             report
                 .notes
                 .push("Without --since, the range is 24 hours long.".to_owned());
-        }
-        let is_near_start = |it: &Match| it.time.duration_since(report.since) < BATCH_PAUSE;
-        if target.is_some_and(is_near_start) {
-            report.notes.push(
-                "The first match is close to the start of the range. If it is part of a batch, \
-                 find the batch's first transaction with an earlier --since."
-                    .to_owned(),
-            );
         }
         if self.commits_without_prepare > 0 {
             report.notes.push(format!(
@@ -186,13 +244,78 @@ mod tests {
     use super::*;
     use crate::restore::plan::tests::{at, set};
 
-    #[test]
-    fn the_restore_stops_before_the_first_restorable_match_that_took_effect() {
+    /// Transaction 1 is in the backup, and a forced failover lost transaction 2.
+    fn search_for_deletions() -> Matches {
         let flags = Filter::augment_args(Command::new("search"));
         let flags = flags.get_matches_from(["search", "--kind=delete", "--limit=5"]);
         let filter = Filter::from_arg_matches(&flags).unwrap();
-        let mut matches = Matches::new(&filter, &(at(0)..=at(99)), set("a:2"));
+        let mut matches = Matches::new(&filter, &(at(0)..=at(99_999)), set("a:2"));
         matches.begin_segment(vec![set("a:1")]);
+        matches
+    }
+
+    fn deletion(number: i64, second: i64, deleted: u64) -> Summary {
+        let (database, table) = ("app".to_owned(), "orders".to_owned());
+        Summary {
+            gtid: set(&format!("a:{number}")).to_string().parse().unwrap(),
+            committed_at: at(second),
+            bytes: 0,
+            tables: vec![TableChanges {
+                database,
+                table,
+                inserted: 1,
+                updated: 0,
+                deleted,
+            }],
+            statements: Vec::new(),
+            xa: None,
+            is_incomplete: false,
+        }
+    }
+
+    /// The first GTID and the set of each group.
+    fn groups(report: &Report) -> Vec<[GtidSet; 2]> {
+        let all = report.groups.iter();
+        all.map(|it| [&it.first.gtid, it.gtids.as_ref().unwrap()].map(|it| it.parse().unwrap()))
+            .collect()
+    }
+
+    #[test]
+    fn a_purge_and_a_later_batch_are_separate_groups_whatever_the_limit() {
+        let mut matches = search_for_deletions();
+        matches.examine(&deletion(3, 100, 120));
+        for number in 10..20 {
+            let rows = if number == 17 { 0 } else { 100 };
+            matches.examine(&deletion(number, number * 30, rows));
+        }
+        matches.examine(&Summary {
+            is_incomplete: true,
+            ..deletion(20, 571, 0)
+        });
+        let expected = [["a:3", "a:3"], ["a:10", "a:10-16:18-19"], ["a:20", "a:20"]];
+        assert_eq!(groups(&matches.finish()), expected.map(|it| it.map(set)));
+    }
+
+    #[test]
+    fn omitted_groups_and_overlong_sets_are_reported() {
+        let mut matches = search_for_deletions();
+        for number in 10..70 {
+            matches.examine(&deletion(number, number * 100, 1));
+        }
+        for number in 0..15_000 {
+            matches.examine(&deletion(1_000_000 + 2 * number, 9000, 1));
+        }
+        let report = matches.finish();
+        let last = report.groups.last().unwrap();
+        assert_eq!((last.transactions, &last.gtids), (15_000, &None));
+        let text = report.to_text();
+        assert!(text.contains(&format!("--until {}", at(2000))), "{text}");
+        assert!(text.contains("too long for a command line"), "{text}");
+    }
+
+    #[test]
+    fn the_restore_stops_before_the_first_restorable_match_that_took_effect() {
+        let mut matches = search_for_deletions();
         let gtid = |number: i64| set(&format!("a:{number}")).to_string();
         let xid = || "x".to_owned();
         let transactions = [
@@ -207,24 +330,14 @@ mod tests {
             (500, None),
         ];
         for (number, (deleted, xa)) in (1..).zip(transactions) {
-            let (database, table) = ("app".to_owned(), "orders".to_owned());
             matches.examine(&Summary {
-                gtid: gtid(number).parse().unwrap(),
-                committed_at: at(number),
-                bytes: 0,
-                tables: vec![TableChanges {
-                    database,
-                    table,
-                    inserted: 1,
-                    updated: 0,
-                    deleted,
-                }],
-                statements: Vec::new(),
                 xa,
-                is_incomplete: false,
+                ..deletion(number, number, deleted)
             });
         }
         let report = matches.finish();
+        let expected = [["a:1", "a:1"], ["a:5", "a:5:7-9"]];
+        assert_eq!(groups(&report), expected.map(|it| it.map(set)));
         assert_eq!(report.restore_before_gtid, Some(gtid(5)));
         assert_eq!((report.matched, report.rows.total()), (7, 506));
         assert_eq!(report.omitted_since, Some(at(8)));

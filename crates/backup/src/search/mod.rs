@@ -3,6 +3,7 @@
 mod command;
 mod container;
 mod coverage;
+mod groups;
 mod matches;
 
 use std::{
@@ -22,6 +23,7 @@ use crate::{
         ClusterName, ROOT,
         segment::{Segment, SegmentHeader, read_header, segment_key},
     },
+    predecessor::Lineage,
     restore::{
         locate::{narrow, open_source},
         plan::Target,
@@ -30,7 +32,8 @@ use crate::{
     store::{Store, pieces},
 };
 pub use command::SearchOptions;
-pub(crate) use command::{lower_priority, run};
+pub(crate) use command::{lower_priority, print_json, run};
+pub(crate) use container::Container;
 use container::CpuShare;
 use coverage::Coverage;
 use matches::Matches;
@@ -87,7 +90,12 @@ pub async fn search(options: &SearchOptions, progress: &Progress) -> Result<Repo
 
     let mut report = lock(&matches).finish();
     report.cluster = cluster;
+    let history_start = coverage.history_start();
     coverage.finish(&mut report);
+    if let Some(start) = history_start {
+        report_former_clusters(options, start, &mut report).await?;
+    }
+    groups::note_partial_batches(&mut report);
     if report.matches.iter().any(|it| !it.restorable) {
         let window = catalog
             .describe_window(&store, range.archive_end.as_ref())
@@ -98,6 +106,44 @@ pub async fn search(options: &SearchOptions, progress: &Progress) -> Result<Repo
         ));
     }
     Ok(report)
+}
+
+/// Names the clusters that had this name in the part of the range before `start`. Like expired
+/// logs, they make a search incomplete if it found nothing.
+async fn report_former_clusters(
+    options: &SearchOptions,
+    start: Timestamp,
+    report: &mut Report,
+) -> Result<(), BackupError> {
+    let lineage = Lineage::open(&options.store, &report.cluster, &[])?;
+    let mut lines = Vec::new();
+    match lineage.survey_others().await {
+        Ok(others) => {
+            for other in others {
+                let until = other.until.unwrap_or(start).min(report.until);
+                let is_earlier = other.backup_times.first().is_none_or(|it| *it < start);
+                if is_earlier && until >= report.since {
+                    lines.push(format!(
+                        "A former cluster of this name has its own archive. Search {} with \
+                         --until {until}",
+                        other.cluster
+                    ));
+                }
+            }
+        }
+        // The keys may allow only the cluster's own directory.
+        Err(error) => report.notes.push(format!(
+            "Former clusters of this name are unknown. {}",
+            error.to_problem().message
+        )),
+    }
+    if report.matched == 0 {
+        report.complete &= lines.is_empty();
+        report.unsearched.extend(lines);
+    } else {
+        report.notes.extend(lines);
+    }
+    Ok(())
 }
 
 /// Also returns the full name. Unlike a restore, a search needs no backup.
@@ -148,7 +194,7 @@ impl SegmentRange {
                 segments::written_before(store, found, found.complete_until).await,
                 Ok(None)
             ) && matches!(
-                segments::find_missed_commit(store, &sizes, found, until).await,
+                segments::find_missed_commit(store, found, until).await,
                 Ok(None)
             ))
         {

@@ -9,7 +9,7 @@ use std::io;
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 
-use super::{CLOCK_SKEW, SegmentSizes};
+use super::CLOCK_SKEW;
 use crate::{
     BackupError,
     binlog::LogReader,
@@ -29,7 +29,6 @@ pub(crate) struct MissedCommit {
 /// [`CLOCK_SKEW`].
 pub(crate) async fn find_missed_commit(
     store: &Store,
-    sizes: &SegmentSizes,
     segment: &SegmentHeader,
     target: Timestamp,
 ) -> Result<Option<MissedCommit>, BackupError> {
@@ -59,7 +58,10 @@ pub(crate) async fn find_missed_commit(
     if let Some(commit) = first_skipped(segment.sequence, rest) {
         return Ok(Some(commit));
     }
-    for batch in sequences_after(sizes, segment).chunks(CONCURRENT_HEADERS) {
+    for batch in sequences_after(store, segment)
+        .await?
+        .chunks(CONCURRENT_HEADERS)
+    {
         let reads = join_all(batch.iter().map(|it| read_header(store, *it)));
         for header in reads.await {
             let Some(header) = if_readable(header)? else {
@@ -93,12 +95,14 @@ pub(crate) struct ClockLead {
 /// segments means all of them.
 pub(crate) async fn find_clock_lead(
     store: &Store,
-    sizes: &SegmentSizes,
     segment: &SegmentHeader,
 ) -> Result<Option<ClockLead>, BackupError> {
     let mut longest_jump = SignedDuration::ZERO;
     let mut reached = segment.complete_until;
-    for batch in sequences_after(sizes, segment).chunks(CONCURRENT_HEADERS) {
+    for batch in sequences_after(store, segment)
+        .await?
+        .chunks(CONCURRENT_HEADERS)
+    {
         let reads = join_all(batch.iter().map(|it| read_header(store, *it)));
         for header in reads.await {
             let Some(header) = if_readable(header)? else {
@@ -127,9 +131,9 @@ pub(crate) async fn find_clock_lead(
     Ok(None)
 }
 
-fn sequences_after(sizes: &SegmentSizes, segment: &SegmentHeader) -> Vec<u64> {
-    let later = sizes.range(segment.sequence + 1..);
-    later.map(|it| *it.0).collect()
+async fn sequences_after(store: &Store, segment: &SegmentHeader) -> Result<Vec<u64>, BackupError> {
+    let later = super::list(store, segment.sequence + 1).await?;
+    Ok(later.into_keys().collect())
 }
 
 fn last_commit_time(header: &SegmentHeader) -> Option<Timestamp> {

@@ -4,7 +4,10 @@
 mod clock;
 mod prefetch;
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    ops::{ControlFlow, RangeInclusive},
+};
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -39,6 +42,26 @@ pub(crate) async fn list(store: &Store, first: u64) -> Result<SegmentSizes, Back
     let collect = |sequence, object: &ListedObject| sizes.extend([(sequence, object.bytes)]);
     for_each(store, first, collect).await?;
     Ok(sizes)
+}
+
+/// Stops once it has seen the whole range, because not every store lists in order.
+pub(crate) async fn list_range(
+    store: &Store,
+    range: RangeInclusive<u64>,
+) -> Result<SegmentSizes, BackupError> {
+    let span = range.end().saturating_sub(*range.start());
+    let collect = |sizes: &mut SegmentSizes, object: ListedObject| {
+        let sequence = sequence_of(&object).filter(|it| range.contains(it));
+        sizes.extend(sequence.map(|it| (it, object.bytes)));
+        if sizes.len() as u64 > span {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
+    };
+    store
+        .fold_objects(LOG_DIR, &name_before(*range.start()), collect)
+        .await
 }
 
 /// Returns `None` if the archive is empty. `known` is a segment that was certainly written.
@@ -117,21 +140,29 @@ async fn for_each(
     first: u64,
     mut visit: impl FnMut(u64, &ListedObject),
 ) -> Result<(), BackupError> {
-    let after = first.checked_sub(1).map(segment_name).unwrap_or_default();
     let visit = |object: &ListedObject| {
-        // A sync tool's temporary copy of a segment has a longer name.
-        let sequence = parse_sequence(&object.name).filter(|it| segment_name(*it) == object.name);
-        if let Some(sequence) = sequence {
+        if let Some(sequence) = sequence_of(object) {
             visit(sequence, object);
         }
     };
-    store.for_each_object(LOG_DIR, &after, visit).await
+    store
+        .for_each_object(LOG_DIR, &name_before(first), visit)
+        .await
+}
+
+fn name_before(first: u64) -> String {
+    first.checked_sub(1).map(segment_name).unwrap_or_default()
+}
+
+/// A sync tool's temporary copy of a segment has a longer name.
+fn sequence_of(object: &ListedObject) -> Option<u64> {
+    parse_sequence(&object.name).filter(|it| segment_name(*it) == object.name)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::tests::local_store;
+    use crate::store::{locking_bucket::Bucket, tests::local_store};
 
     #[tokio::test]
     async fn missing_segments_do_not_hide_the_newest() {
@@ -149,5 +180,13 @@ mod tests {
             let newest = find_newest(&store, known).await.unwrap();
             assert_eq!(newest.map(|it| it.sequence), expected);
         }
+    }
+
+    #[tokio::test]
+    async fn a_range_costs_only_its_own_pages() {
+        let (bucket, store, _secret) = Bucket::serve((0..200).map(segment_key)).await;
+        let sizes = list_range(&store, 50..=64).await.unwrap();
+        assert!(sizes.into_keys().eq(50..=64));
+        assert_eq!(bucket.lock().unwrap().list_requests, 2);
     }
 }

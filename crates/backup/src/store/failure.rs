@@ -24,6 +24,8 @@ pub(super) enum Kind {
     Missing,
     Denied,
     Full,
+    /// The object is in a storage class that cannot be read directly.
+    Offline,
     /// The store rejects the form of the request.
     Invalid,
     Unsupported,
@@ -55,6 +57,11 @@ impl Failure {
             {
                 Kind::Full
             }
+            (Some(403 | 409), _)
+                if mentions(["invalidobjectstate", "blobarchived", "blobbeingrehydrated"]) =>
+            {
+                Kind::Offline
+            }
             (Some(400), _) if mentions(["requesttimeout", "incompletebody", "slowdown"]) => {
                 Kind::Unavailable
             }
@@ -84,6 +91,13 @@ impl Failure {
                 problem: "is missing".to_owned(),
             },
             Kind::Denied => BackupError::Credentials(message),
+            Kind::Offline => BackupError::other(
+                "ObjectOffline",
+                format!(
+                    "{sentence}. The object is in an archive storage class. Retrieve the cluster's \
+                     objects with the provider's tools, and remove the lifecycle rule that moved them"
+                ),
+            ),
             Kind::Full => full(sentence),
             Kind::Unsupported => BackupError::other(
                 "StoreUnsupported",
@@ -161,6 +175,8 @@ mod tests {
             ("507", "XMinioStorageFull", Kind::Full),
             ("429", "QuotaExceeded", Kind::Unavailable),
             ("400", "RequestTimeout", Kind::Unavailable),
+            ("403", "InvalidObjectState", Kind::Offline),
+            ("409", "BlobArchived", Kind::Offline),
             ("403", "AccessDenied", Kind::Denied),
         ] {
             let failure = failed_write(status, &format!("<Code>{code}</Code>"));

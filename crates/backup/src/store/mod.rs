@@ -5,11 +5,14 @@ mod compress;
 mod connect;
 mod connection;
 mod failure;
+#[cfg(test)]
+pub(crate) mod locking_bucket;
 pub(crate) mod pieces;
 mod retry;
 
 use std::{
     future::ready,
+    ops::ControlFlow,
     path::PathBuf,
     sync::{Arc, OnceLock},
 };
@@ -33,6 +36,7 @@ use failure::Operation;
 pub(crate) use failure::{full, is_full};
 
 const PROBE_KEY: &str = "probe";
+const DELETE_BATCH_OBJECTS: usize = 10_000;
 
 /// A prefix in a store. Keys are relative to it. Every request uses the current content of the
 /// store's Secret, so a handle can be kept indefinitely.
@@ -284,9 +288,25 @@ impl Store {
         after: &str,
         visit: impl FnMut(&ListedObject),
     ) -> Result<(), BackupError> {
+        let listed = self.fold_objects(directory, after, |all: &mut Vec<_>, object| {
+            all.push(object);
+            ControlFlow::Continue(())
+        });
+        listed.await?.iter().for_each(visit);
+        Ok(())
+    }
+
+    /// Lists until `step` breaks, and keeps only its result. A retry starts from the default value.
+    pub(crate) async fn fold_objects<T: Default>(
+        &self,
+        directory: &str,
+        after: &str,
+        step: impl Fn(&mut T, ListedObject) -> ControlFlow<()>,
+    ) -> Result<T, BackupError> {
+        let step = &step;
         let path = &self.path(directory);
         let listed = self.request(Operation::List, directory, |client| async move {
-            let objects = match after {
+            let mut objects = match after {
                 "" => client.list(Some(path)),
                 after => {
                     let offset = self.path(&format!("{directory}/{after}"));
@@ -294,19 +314,25 @@ impl Store {
                 }
             };
             let prefix = format!("{path}/");
-            let entries = objects.try_filter_map(|object| {
-                let name = object.location.as_ref().strip_prefix(&prefix);
-                ready(Ok(name.map(|name| ListedObject {
+            let mut result = T::default();
+            while let Some(object) = objects.try_next().await? {
+                let Some(name) = object.location.as_ref().strip_prefix(&prefix) else {
+                    continue;
+                };
+                let entry = ListedObject {
                     name: name.to_owned(),
                     bytes: object.size,
                     written_at: Timestamp::from_second(object.last_modified.timestamp()).ok(),
-                })))
-            });
-            entries.try_collect::<Vec<_>>().await
+                };
+                if step(&mut result, entry).is_break() {
+                    break;
+                }
+            }
+            Ok(result)
         });
-        listed.await?.iter().for_each(visit);
+        let result = listed.await?;
         self.record_listed(path);
-        Ok(())
+        Ok(result)
     }
 
     /// Returns the sorted names of the directories directly below `directory`.
@@ -347,14 +373,44 @@ impl Store {
         };
         self.for_each_name(directory, "", collect).await?;
         paths.sort();
+        self.delete_paths(directory, &paths).await?;
+        Ok(paths.len())
+    }
+
+    /// Deletes the objects below `directory`, in bounded memory, until a list shows none.
+    pub(crate) async fn clear(&self, directory: &str) -> Result<(), BackupError> {
+        let mut previous = Vec::new();
+        loop {
+            let listed = self.fold_objects(directory, "", |paths: &mut Vec<_>, object| {
+                paths.push(self.path(&format!("{directory}/{}", object.name)));
+                if paths.len() < DELETE_BATCH_OBJECTS {
+                    ControlFlow::Continue(())
+                } else {
+                    ControlFlow::Break(())
+                }
+            });
+            let paths = listed.await?;
+            let Some(first) = paths.first() else {
+                return Ok(());
+            };
+            if paths == previous {
+                return Err(BackupError::Store(format!(
+                    "the store still lists {first} after its deletion"
+                )));
+            }
+            self.delete_paths(directory, &paths).await?;
+            previous = paths;
+        }
+    }
+
+    async fn delete_paths(&self, directory: &str, paths: &[Path]) -> Result<(), BackupError> {
         let deleted = self.request(Operation::Delete, directory, |client| {
             client
-                .delete_stream(stream::iter(paths.clone()).map(Ok).boxed())
+                .delete_stream(stream::iter(paths.to_vec()).map(Ok).boxed())
                 .filter(|result| ready(!matches!(result, Err(NotFound { .. }))))
                 .try_for_each(|_| ready(Ok(())))
         });
-        deleted.await?;
-        Ok(paths.len())
+        deleted.await
     }
 
     /// Deletes the directory `name` below `parent`. On a volume, this includes the temporary files

@@ -1,10 +1,15 @@
-//! `backup`: requests, lists and searches backups. The plugin itself never reads the store.
+//! `backup`: requests, lists, searches and deletes backups. The plugin itself never reads the store.
 
+mod archiver;
 mod create;
+mod former;
 mod list;
+mod references;
 mod search;
 
 use api::{BackupSpec, MySQLCluster};
+pub(crate) use archiver::StoreArgs;
+pub(crate) use former::{DeleteFormerArgs, ListFormerArgs};
 use kube::ResourceExt;
 pub(crate) use list::format_summary;
 use tokio::io::AsyncWrite;
@@ -24,6 +29,12 @@ pub(crate) async fn run(
     match args {
         BackupCommand::Create(args) => create::run(invocation, backend, out, args).await,
         BackupCommand::List { cluster } => list::run(invocation, backend, out, cluster).await,
+        BackupCommand::ListFormer(args) => {
+            Box::pin(former::list(invocation, backend, out, args)).await
+        }
+        BackupCommand::DeleteFormer(args) => {
+            Box::pin(former::delete(invocation, backend, out, args)).await
+        }
         BackupCommand::Search(args) => Box::pin(search::run(invocation, backend, out, args)).await,
     }
 }

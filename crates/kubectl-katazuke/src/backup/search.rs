@@ -1,41 +1,24 @@
-//! `backup search`: runs `katazuke backup search` in the archiver's container, which has the
-//! store's credentials, keys and volume.
+//! `backup search`: runs `katazuke backup search` in an archiver's container.
 
-use api::MySQLCluster;
 use kube::ResourceExt;
-use log_search::{Filter, HEARTBEAT_INTERVAL, Message, Report};
-use manifests::backup::{ARCHIVER_COMPONENT, CONTAINER};
-use manifests::labels::{CLUSTER_UID, COMPONENT};
-use serde_json::Value;
+use log_search::{Filter, Message, Report};
 use tokio::io::{AsyncBufReadExt, AsyncWrite, BufReader};
 
+use super::archiver::{Archiver, EXIT_USAGE};
 use super::backup_spec;
+use super::references::ClusterId;
 use crate::PluginError;
-use crate::backend::{Backend, ContainerRef, ExecInput, ResourceKind};
+use crate::backend::Backend;
 use crate::cli::BackupSearchArgs;
 use crate::command::{Invocation, print_json, print_text};
 use crate::exit::ExitStatus;
-use crate::explain::OPERATOR_BINARY;
 use crate::restore::{NAME_LENGTH_MAX, check_name_is_free};
 use crate::text::printable;
 
-/// The beginnings of the archiver's arguments that a search needs too.
-const STORE_FLAGS: [&str; 4] = [
-    "--store-",
-    "--workload-identity",
-    "--encryption-dir=",
-    "--cluster=",
-];
-const EXIT_USAGE: u8 = 2;
 const NAME_ATTEMPTS_MAX: u32 = 20;
 const PIPE_BYTES: usize = 64 << 10;
 const ALTERNATIVE: &str =
     "or search the store directly with `katazuke backup search` (docs/guide/restore.md)";
-
-struct Archiver {
-    pod: String,
-    store_arguments: Vec<String>,
-}
 
 pub(super) async fn run(
     invocation: &Invocation<'_>,
@@ -46,31 +29,30 @@ pub(super) async fn run(
     args.filter
         .period(backend.now())
         .map_err(PluginError::refused)?;
-    let name = &args.cluster;
-    let cluster = match backend.get_cluster(invocation.object_ref(name)).await {
-        Err(error) if error.exit_status() == ExitStatus::NotFound => {
-            return Err(PluginError::not_found(format!(
-                "MySQLCluster {name} not found in namespace {}; check the name, {ALTERNATIVE}",
-                invocation.namespace
+    let namespace = &invocation.namespace;
+    let archiver;
+    let id = if args.cluster.contains('/') || args.store.via.is_some() {
+        let id = ClusterId::parse(&args.cluster, namespace)?;
+        if id.namespace != namespace {
+            return Err(PluginError::refused(format!(
+                "to search cluster {id}, use --namespace {}",
+                id.namespace
             )));
         }
-        other => other?,
+        archiver = Archiver::select(backend, namespace, Some(id.name), &args.store).await?;
+        id
+    } else {
+        archiver = find_archiver(invocation, backend, &args.cluster).await?;
+        ClusterId::parse(&archiver.cluster, namespace)?
     };
-    backup_spec(&cluster)?;
-    let archiver = find_archiver(invocation, backend, &cluster).await?;
-    let mut report = execute(invocation, backend, &archiver, &args.filter).await?;
-    if let Some(gtid) = &report.restore_before_gtid {
-        report.restore_command = Some(format!(
-            "kubectl katazuke restore {} --from {name} --before-gtid {gtid} {}",
-            suggest_name(invocation, backend, name).await,
-            invocation.target_options()
-        ));
+    let mut report = execute(backend, &archiver, id, &args.filter).await?;
+    if report.matched > 0 {
+        add_commands(invocation, backend, &archiver, id, &mut report).await;
     }
     if invocation.is_json() {
         print_json(out, &report).await?;
     } else {
-        let command = report.restore_command.as_deref().unwrap_or_default();
-        print_text(out, &report.to_text(command)).await?;
+        print_text(out, &report.to_text()).await?;
     }
     Ok(if report.complete {
         ExitStatus::Success
@@ -79,19 +61,69 @@ pub(super) async fn run(
     })
 }
 
-/// An archiver that is not ready, for example without a primary, can still read the store.
+/// `recover` works only within the history of the running cluster.
+async fn add_commands(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    archiver: &Archiver,
+    id: ClusterId<'_>,
+    report: &mut Report,
+) {
+    let ClusterId {
+        namespace,
+        name,
+        uid,
+    } = id;
+    let is_current = archiver.cluster == id.to_string();
+    let source = if is_current {
+        name.to_owned()
+    } else {
+        format!("{name}/{uid}")
+    };
+    let copy = suggest_name(invocation, backend, name).await;
+    let options = invocation.target_options();
+    let restore = |gtid: &str| {
+        format!("kubectl katazuke restore {copy} --from {source} --before-gtid {gtid} {options}")
+    };
+    let context = invocation.context_option();
+    let recover =
+        |set| format!("kubectl katazuke recover {name} -n {namespace}{context} --gtid {set}");
+    report.restore_command = report.restore_before_gtid.as_deref().map(restore);
+    for group in report.groups.iter_mut().filter(|it| it.first.restorable) {
+        group.restore_command = Some(restore(&group.first.gtid));
+        group.recover_command = group.gtids.as_deref().filter(|_| is_current).map(recover);
+    }
+    if !archiver
+        .cluster
+        .starts_with(&format!("{namespace}/{name}/"))
+    {
+        report.notes.push(format!(
+            "The restore commands need a MySQLCluster {name} with this store. Without one, create \
+             a cluster with spec.restore.cluster: {id} and spec.restore.beforeGtid."
+        ));
+    }
+}
+
 async fn find_archiver(
     invocation: &Invocation<'_>,
     backend: &impl Backend,
-    cluster: &MySQLCluster,
+    name: &str,
 ) -> Result<Archiver, PluginError> {
-    let uid = cluster.uid().unwrap_or_default();
-    let selector = format!("{CLUSTER_UID}={uid},{COMPONENT}={ARCHIVER_COMPONENT}");
-    let pods = backend
-        .list_objects(ResourceKind::Pod, &invocation.namespace, &selector)
-        .await?;
-    pods.iter().find_map(running_archiver).ok_or_else(|| {
-        let name = cluster.name_any();
+    let cluster = match backend.get_cluster(invocation.object_ref(name)).await {
+        Err(error) if error.exit_status() == ExitStatus::NotFound => {
+            return Err(PluginError::not_found(format!(
+                "MySQLCluster {name} not found in namespace {}; check the name, give a former \
+                 cluster as NAME/UID, {ALTERNATIVE}",
+                invocation.namespace
+            )));
+        }
+        other => other?,
+    };
+    backup_spec(&cluster)?;
+    let suffix = format!("/{}", cluster.uid().unwrap_or_default());
+    let running = Archiver::running(backend, &invocation.namespace).await?;
+    let own = running.into_iter().find(|it| it.cluster.ends_with(&suffix));
+    own.ok_or_else(|| {
         let advice = if cluster.spec.offline {
             "the cluster is offline; set spec.offline to false".to_owned()
         } else {
@@ -106,59 +138,21 @@ async fn find_archiver(
     })
 }
 
-/// Takes the arguments from the Pod, because its mounts may be older than the cluster's spec.
-fn running_archiver(pod: &Value) -> Option<Archiver> {
-    let container = |list| {
-        pod.pointer(list)?
-            .as_array()?
-            .iter()
-            .find(|it| it["name"] == CONTAINER)
-    };
-    let is_running = container("/status/containerStatuses")?["state"]["running"].is_object();
-    if !is_running || !pod["metadata"]["deletionTimestamp"].is_null() {
-        return None;
-    }
-    let store_arguments = container("/spec/containers")?["args"]
-        .as_array()?
-        .iter()
-        .filter_map(Value::as_str)
-        .filter(|it| STORE_FLAGS.iter().any(|flag| it.starts_with(flag)))
-        // The kubelet unescapes a container's arguments, but not those of an exec.
-        .map(|it| it.replace("$$", "$"));
-    Some(Archiver {
-        pod: pod["metadata"]["name"].as_str()?.to_owned(),
-        store_arguments: store_arguments.collect(),
-    })
-}
-
 async fn execute(
-    invocation: &Invocation<'_>,
     backend: &impl Backend,
     archiver: &Archiver,
+    id: ClusterId<'_>,
     filter: &Filter,
 ) -> Result<Report, PluginError> {
-    let Archiver {
-        pod,
-        store_arguments,
-    } = archiver;
-    let filter_arguments = filter.to_arguments();
-    let mut command = vec![OPERATOR_BINARY, "backup", "search", "--beside-archiver"];
-    command.extend(
-        store_arguments
-            .iter()
-            .chain(&filter_arguments)
-            .map(String::as_str),
-    );
-    let container = ContainerRef {
-        namespace: &invocation.namespace,
-        pod,
-        name: CONTAINER,
-    };
+    let pod = &archiver.pod;
+    let mut arguments = vec![format!("--cluster={id}")];
+    arguments.extend(filter.to_arguments());
     let (mut writer, reader) = tokio::io::duplex(PIPE_BYTES);
     // Owns the writer, so that the reader ends with it.
     let exec = async move {
-        let input = ExecInput::Heartbeats(HEARTBEAT_INTERVAL);
-        backend.exec(container, &command, input, &mut writer).await
+        archiver
+            .exec(backend, "search", &arguments, &mut writer)
+            .await
     };
     let read = async {
         let mut lines = BufReader::new(reader).lines();

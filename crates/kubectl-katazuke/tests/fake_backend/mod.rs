@@ -59,7 +59,9 @@ pub(crate) struct FakeBackend {
     pub(crate) operator_lacks_json: bool,
     /// The flags of each `katazuke explain` call.
     pub(crate) explain_flags: RefCell<Vec<String>>,
-    /// The Pod and flags of each `katazuke backup search` call.
+    /// What a list of all namespaces returns. Without it, such a list of Jobs is forbidden.
+    pub(crate) cluster_wide: Option<Vec<Value>>,
+    /// The Pod and flags of each `katazuke backup` call.
     pub(crate) searches: RefCell<Vec<String>>,
 }
 
@@ -207,10 +209,10 @@ impl Backend for FakeBackend {
                     .push((container.pod.to_owned(), script));
                 exec_success("application\tapp@%\tapp\npacket\t1024\ntable\tapp\tt\ncompleted\n")
             }
-            (["/usr/bin/katazuke", "backup", "search", flags @ ..], ExecInput::Heartbeats(_)) => {
+            (["/usr/bin/katazuke", "backup", verb, flags @ ..], ExecInput::Heartbeats(_)) => {
                 let seen = format!("{} {}", container.pod, flags.join(" "));
                 self.searches.borrow_mut().push(seen);
-                search::fake_search(flags)
+                search::fake_command(verb, flags)
             }
             _ => panic!("unexpected exec: {command:?}"),
         };
@@ -261,6 +263,15 @@ impl Backend for FakeBackend {
             .map(|document| Value::deserialize(document).unwrap())
             .collect();
         let (_, _, name, plural) = kind.gvk_and_plural();
+        if let ("", Some(objects)) = (namespace, &self.cluster_wide) {
+            return Ok(objects
+                .iter()
+                .filter(|it| it["kind"] == name)
+                .cloned()
+                .collect());
+        } else if (namespace, kind) == ("", ResourceKind::Job) {
+            return Err(PluginError::failed("jobs.batch is forbidden"));
+        }
         if namespace == "katazuke-system" && kind == ResourceKind::Deployment {
             return Err(PluginError::failed(format!(
                 "failed to list {plural} in namespace {namespace}: deployments.apps is \

@@ -42,6 +42,7 @@ async fn no_failure_looks_like_an_empty_result() {
         ("depot", 1, "the cluster is offline"),
         ("upgraded", 1, "it has no running Pod"),
         ("shop --since 1h --until 2h", 3, "swap them"),
+        ("shop --table ungrouped", 0, "--before-gtid a:1"),
         ("shop --table old", 1, "too old for this search"),
         ("shop --table busy", 1, "failed: Another search"),
         ("shop --table killed", 1, "code 137 and no result"),
@@ -54,4 +55,33 @@ async fn no_failure_looks_like_an_empty_result() {
             "{arguments}: {code} {output}"
         );
     }
+}
+
+#[tokio::test]
+async fn each_restorable_group_has_its_commands() {
+    let backend = FakeBackend::default();
+    let commands = async |cluster: &str| {
+        let (output, _) = search(&backend, &format!("{cluster} --table batches")).await;
+        let lines = output
+            .lines()
+            .filter_map(|it| it.strip_prefix("  kubectl katazuke "));
+        lines.map(str::to_owned).collect::<Vec<_>>()
+    };
+    assert_eq!(
+        commands("shop").await,
+        [
+            "recover shop -n db --gtid a:2",
+            "restore shop-before --from shop --before-gtid a:2 --namespace db",
+            "recover shop -n db --gtid a:5:7,b:1",
+            "restore shop-before --from shop --before-gtid a:5 --namespace db",
+        ]
+    );
+    assert_eq!(
+        commands("shop/old").await,
+        [
+            "restore shop-before --from shop/old --before-gtid a:2 --namespace db",
+            "restore shop-before --from shop/old --before-gtid a:5 --namespace db",
+        ]
+    );
+    assert!(backend.searches.take()[1].contains(" --cluster=db/shop/old "));
 }

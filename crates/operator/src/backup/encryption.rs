@@ -136,4 +136,26 @@ mod tests {
             assert_eq!(warning.is_some(), expected);
         }
     }
+
+    #[test]
+    fn warns_only_when_the_last_recovery_key_goes() {
+        let store = json!({"url": "pvc://vault", "encryptionSecretName": "keys"});
+        let cluster = cluster(json!({"backup": {"store": store}}), &json!({}));
+        for (current, removed, expected) in [("", "", false), ("S", "R", false), ("", "R", true)] {
+            let reported = EncryptionStatus {
+                current_key: Some("A".to_owned()),
+                recovery_keys: current.chars().map(String::from).collect(),
+                removed_recovery_keys: removed.chars().map(String::from).collect(),
+                ..EncryptionStatus::default()
+            };
+            let backup = ClusterBackupStatus {
+                encryption: Some(status(&reported)),
+                ..ClusterBackupStatus::default()
+            };
+            assert_eq!(
+                recovery_key_warning(&cluster, Some(&backup)).is_some(),
+                expected
+            );
+        }
+    }
 }

@@ -10,6 +10,7 @@ use testbed::tools;
 use crate::users;
 
 const RESTORE_GUIDE: &str = include_str!("../../../../docs/guide/restore.md");
+const BACKUP_GUIDE: &str = include_str!("../../../../docs/guide/backup.md");
 const ENCRYPTION_GUIDE: &str = include_str!("../../../../docs/guide/encryption.md");
 
 pub(crate) fn store() -> Value {
@@ -210,6 +211,90 @@ fn a_restored_primary_serves_during_the_first_clone() {
 }
 
 #[test]
+fn a_rotation_keeps_recovery_keys_and_former_backups_can_be_deleted() {
+    let cluster = restricted_namespace("backup-former");
+    let namespace = &cluster.name.namespace;
+    let claim = json!({
+        "apiVersion": "v1",
+        "kind": "PersistentVolumeClaim",
+        "metadata": {"name": "vault", "namespace": namespace},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+    });
+    test_bed().apply_text(&claim.to_string()).unwrap();
+    let (keys, _) = create_key(&cluster);
+    keys.run_block("age-keygen -o recovery.txt");
+    back_up(
+        &cluster,
+        1,
+        &json!({"url": "pvc://vault", "encryptionSecretName": "backup-keys"}),
+    );
+
+    let mut spec = cluster.json("deployment/shop-archiver")["spec"]["template"]["spec"].take();
+    let archiver = spec["containers"][0].take();
+    spec["containers"][0] = json!({
+        "name": "shell",
+        "image": cluster.json("mysqlcluster/shop")["spec"]["image"],
+        "command": ["sleep", "infinity"],
+        "securityContext": archiver["securityContext"],
+        "volumeMounts": [{"name": "store", "mountPath": "/store"}],
+    });
+    spec["terminationGracePeriodSeconds"] = json!(1);
+    let metadata = json!({"name": "shell", "namespace": namespace});
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec});
+    test_bed().apply_text(&pod.to_string()).unwrap();
+    cluster.kubectl(&["wait", "pod/shell", "--for=condition=Ready", "--timeout=2m"]);
+    let in_store = |script: &str| {
+        let script = format!("cd /store/v1/{namespace}; {script}");
+        cluster.kubectl(&["exec", "shell", "--", "bash", "-ec", &script])
+    };
+
+    // A copy of the cluster's directory stands for a deleted cluster.
+    let uid = cluster.kubectl(&["get", "myc/shop", "--output=jsonpath={.metadata.uid}"]);
+    let uid = uid.trim();
+    let guide = Guide::new(&BACKUP_GUIDE.replace("$FORMER", "gone/old"), &cluster);
+    in_store("mkdir gone; cp -r shop/* gone/old");
+    let listed = guide.run_block("list-former");
+    let prefix = format!("pvc://vault/v1/{namespace}/gone/old/");
+    assert!(
+        listed.contains(&prefix) && !listed.contains(uid),
+        "{listed}"
+    );
+    let delete = "delete-former --yes --allow-recent";
+    for (arguments, expected) in [
+        ("search gone/old".to_owned(), "transactions matched"),
+        (format!("{delete} shop/{uid}"), "still exists"),
+        (format!("{delete} gone/old"), "may still be running"),
+    ] {
+        let output = guide.run(&format!(
+            "kubectl katazuke backup {arguments} -n {namespace} 2>&1 || true"
+        ));
+        assert!(output.contains(expected), "{output}");
+    }
+    in_store("shopt -s globstar; touch -d '31 days ago' gone/**");
+    guide.run_block("delete-former");
+    assert_eq!(in_store("echo */*").trim(), format!("shop/{uid}"));
+
+    keys.run("rm -r backup-keys key-1.txt");
+    keys.run_block("age-keygen -o key-2.txt");
+    keys.run_block("cat key-2.txt -");
+    let status = &cluster.json("mysqlcluster/shop")["status"]["backup"]["encryption"];
+    assert_eq!(
+        status["recoveryKeys"],
+        json!([keys.run("cat recovery.pub").trim()])
+    );
+    assert_eq!(status["missingKeys"], Value::Null);
+    cluster.kubectl(&[
+        "patch",
+        "secret/backup-keys",
+        r#"--patch={"data":{"recipients":null}}"#,
+    ]);
+    cluster.poll_with_timeout(300, "the warning", || {
+        let warnings = &cluster.json("mysqlcluster/shop")["status"]["warnings"];
+        warnings.to_string().contains("RecoveryKeyRemoved")
+    });
+}
+
+#[test]
 fn restores_declared_users_and_databases() {
     let _store = ObjectStore::start(&test_bed().cluster).unwrap();
     let source = backed_up_cluster("backup-users", 1);
@@ -282,7 +367,7 @@ fn keys_change_under_load_and_mistakes_in_a_recovery_can_be_corrected() {
     guide.run_block("encryptionSecretName");
     wait_for_backups(2);
     guide.run_block("age-keygen -o key-2.txt");
-    guide.run_block("cat key-2.txt key-1.txt");
+    guide.run_block("cat key-2.txt -");
     wait_for_backups(3);
     println!("{}", cluster.run_plugin("backup list"));
     let keys = &status()["encryption"];
