@@ -149,7 +149,8 @@ fn format_window(cluster: &MySQLCluster, spec: &BackupSpec) -> String {
 fn format_estimate(estimate: &str) -> String {
     let estimate = printable(estimate);
     format!(
-        "Estimated restore time: {estimate}, rounded up, at the rates of the last verification\n"
+        "Estimated restore time: {estimate}, rounded up, at the rates of the last verification, \
+         without the time to clone replicas\n"
     )
 }
 
