@@ -22,6 +22,7 @@ mod pod;
 pub mod proxy;
 mod pvc;
 pub mod quantity;
+pub mod replacement;
 mod secret;
 mod server_id;
 mod service;

@@ -14,6 +14,7 @@ use super::{
 use crate::labels::{self, Component};
 use crate::pod::auxiliary::{AuxiliaryPod, selector_labels, workload_labels};
 use crate::pod::{environment, mount, probe, resource_requirements, to_strings};
+use crate::replacement::SUPPORTS_REPLACE;
 use crate::service::{self, PORT_PROBES};
 use crate::validate::ValidatedCluster;
 use crate::{names, owner};
@@ -36,8 +37,10 @@ pub fn archiver_deployment(
 ) -> Deployment {
     let labels = workload_labels(cluster, Component::Archiver);
     let selector = selector_labels(&cluster.name, Component::Archiver);
+    let mut metadata = owner::owned_metadata(cluster, names::archiver(&cluster.name), labels);
+    metadata.annotations = Some([(SUPPORTS_REPLACE.to_owned(), "true".to_owned())].into());
     Deployment {
-        metadata: owner::owned_metadata(cluster, names::archiver(&cluster.name), labels),
+        metadata,
         spec: Some(DeploymentSpec {
             replicas: Some(i32::from(mode == ArchiverMode::Running)),
             revision_history_limit: Some(0),

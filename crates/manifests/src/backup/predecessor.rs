@@ -4,12 +4,16 @@
 use api::{MySQLCluster, RestoreSpec};
 use wire::backup::IGNORE_BACKUPS;
 
-/// Whether either field is set, and no other field supplies the initial data.
+/// Whether either field is set, and nothing else supplies the initial data.
 pub fn is_requested(cluster: &MySQLCluster) -> bool {
     let spec = &cluster.spec;
     let is_set = spec.backup.as_ref().and_then(|it| it.restore_predecessor) == Some(true)
         || is_required(cluster);
-    is_set && spec.restore.is_none() && spec.adopt.is_none() && spec.source.is_none()
+    is_set
+        && spec.restore.is_none()
+        && spec.adopt.is_none()
+        && spec.source.is_none()
+        && crate::replacement::restored_generation(cluster).is_none()
 }
 
 /// Whether a search that finds no predecessor keeps the cluster from starting.

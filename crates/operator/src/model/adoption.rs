@@ -7,6 +7,7 @@ use api::{HaRecord, MySQLCluster};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use katazuke_core::observed::{AdoptionFacts, IgnoredAdoption};
 use kube::ResourceExt;
+use manifests::replacement::{replaced_uids, restored_generation};
 use manifests::{labels, names};
 
 use crate::model::earlier_volumes::EarlierVolumes;
@@ -15,6 +16,10 @@ use crate::model::record::stored_ha_record;
 
 /// The annotation's value, if it is set.
 fn parse_annotation(cluster: &MySQLCluster) -> Option<Result<&str, IgnoredAdoption>> {
+    // A GitOps tool may keep applying the annotation of an earlier adoption.
+    if restored_generation(cluster).is_some() {
+        return None;
+    }
     let value = cluster.annotations().get(labels::ADOPT_VOLUMES)?.trim();
     let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
     if !(1..=63).contains(&value.len()) || !value.bytes().all(is_valid) {
@@ -54,6 +59,7 @@ pub(crate) fn adopted_uids(cluster: &MySQLCluster) -> impl Iterator<Item = &str>
     annotated_uid(cluster)
         .into_iter()
         .chain(specified_uid(cluster))
+        .chain(replaced_uids(cluster))
 }
 
 pub(super) fn creator_uid(pvc: &PersistentVolumeClaim) -> Option<&str> {

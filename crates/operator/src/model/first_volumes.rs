@@ -8,6 +8,7 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::ResourceExt;
 use manifests::quantity::{is_equal, to_nano_units};
+use manifests::replacement::restored_generation;
 use manifests::{ValidatedCluster, labels};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -101,7 +102,10 @@ pub(crate) fn has_never_started<'a>(
     cluster: &'a MySQLCluster,
     pvcs: impl Iterator<Item = &'a PersistentVolumeClaim>,
 ) -> bool {
-    if is_bootstrapped(cluster) || is_adoption_requested(cluster) {
+    if is_bootstrapped(cluster)
+        || is_adoption_requested(cluster)
+        || restored_generation(cluster).is_some()
+    {
         return false;
     }
     let volumes = EarlierVolumes::new(cluster, pvcs);

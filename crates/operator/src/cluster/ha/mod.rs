@@ -19,6 +19,7 @@ mod priority;
 mod reconcile;
 mod requeue;
 mod resource_requests;
+mod restored_volume;
 mod slow_request;
 mod standby;
 mod status;

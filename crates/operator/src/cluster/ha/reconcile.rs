@@ -34,7 +34,7 @@ use super::requeue::{
 use super::status::application::{ApplicationReport, old_agent_warnings};
 use super::status::comparison::PrimaryReport;
 use super::status::writer::{StatusWriter, report_invalid_record};
-use super::{backup, first_start, resource_requests};
+use super::{backup, first_start, resource_requests, restored_volume};
 use crate::agents::{AgentPool, AgentSnapshot, heartbeat_interval};
 use crate::context::agent_access::{agent_addresses, cached_ca};
 use crate::context::{Context, ResourceReport, SharedClusterState};
@@ -193,6 +193,7 @@ impl HaReconciler {
         let mut judgement = judge_classified(&classified);
         let mut plan = plan_classified(&classified, &judgement);
         backup::wait_for_restore(&self.cluster, &base, &observed, &mut judgement, &mut plan);
+        restored_volume::wait_for_pvc(&self.cluster, &base, &observed, &mut judgement, &mut plan);
         first_start::apply_corrections(
             &self.cluster,
             &base,

@@ -1,6 +1,7 @@
 //! Clusters that follow an earlier one with the same name.
 
 use manifests::labels::{CLUSTER_UID, IGNORE_VOLUMES};
+use manifests::replacement::RESTORED_VOLUME;
 use wire::backup::IGNORE_BACKUPS;
 
 use super::*;
@@ -177,6 +178,36 @@ async fn restores_on_request_beside_retained_volumes() {
         let pvc = get(&env, "persistentvolumeclaims", &name).unwrap();
         assert_eq!(pvc["metadata"]["labels"][CLUSTER_UID], "old");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn replacement_starts_only_on_its_restored_pvc() {
+    let env = new_env(88, &[("shop", 1)]);
+    let retained = retain_pvc(&env, 0, Some("primary"));
+    let _process = OperatorProcess::start(&env, "operator-a", 0);
+    create_cluster(&env, "uid-of-shop", 1);
+    for (value, situation) in [
+        ("other/1000", "StatusBehind"),
+        ("uid-of-shop/1000", "Bootstrapping"),
+    ] {
+        annotate(&env, RESTORED_VOLUME, value);
+        env.advance(Duration::from_secs(30)).await;
+        assert_eq!(env.status("shop")["situation"], situation);
+        assert_eq!([names(&env, "pods"), names(&env, "jobs")], [[""; 0]; 2]);
+        assert_eq!(names(&env, "persistentvolumeclaims"), [retained.as_str()]);
+    }
+    let config = get(&env, "configmaps", "shop-config").unwrap();
+    assert_eq!(config["data"]["restore"], "shop");
+
+    let spec = manifests::validate(&serde_json::from_value(env.cluster("shop")).unwrap()).unwrap();
+    let instance = manifests::InstanceGeneration {
+        ordinal: 0,
+        generation: 1000,
+    };
+    let pvc = manifests::persistent_volume_claim(&spec, instance);
+    env.api.put("v1", "persistentvolumeclaims", json!(pvc));
+    wait_until_healthy(&env).await;
+    assert_eq!(volumes_in_use(&env), ["data-shop-0-1000"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -213,6 +213,9 @@ fn unknown_annotations(cluster: &MySQLCluster) -> Vec<String> {
     let keys = keys.filter(|key| !for_resources.contains(&key.as_str()));
     let for_restores = [
         manifests::labels::IGNORE_VOLUMES,
+        manifests::replacement::REPLACED,
+        manifests::replacement::REPLACE_REQUEST,
+        manifests::replacement::RESTORED_VOLUME,
         wire::backup::IGNORE_BACKUPS,
         wire::backup::ACCEPT_INEXACT_RESTORE,
     ];

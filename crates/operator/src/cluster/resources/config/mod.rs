@@ -10,7 +10,9 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{Api, ResourceExt};
 use manifests::labels::MAINTENANCE_STATE;
 use manifests::quantity::normalized;
+use manifests::replacement::restored_generation;
 use manifests::{Architecture, FieldManager, ValidatedCluster, names, parse_user_config};
+use wire::backup::RESTORE_FILE;
 use wire::layout::MY_CNF_FILE;
 
 use super::apply::Applier;
@@ -39,6 +41,11 @@ pub(super) async fn reconcile_config_map(
     objects: &OwnedObjects,
 ) -> Result<(), ReconcileError> {
     let mut desired = manifests::config_map(&valid_spec.cluster);
+    // With this key, an agent refuses to initialize a volume that has no restored data.
+    if restored_generation(pass.resource).is_some() {
+        let data = desired.data.get_or_insert_default();
+        data.insert(RESTORE_FILE.to_owned(), pass.key.name.clone());
+    }
     let history = serde_json::to_string(&valid_spec.images).unwrap_or_default();
     desired.annotations_mut().extend([
         (ACCEPTED_IMAGE.to_owned(), valid_spec.cluster.image.clone()),
