@@ -113,13 +113,13 @@ fn select_uid(
     })
 }
 
-fn has_record(cluster: &MySQLCluster) -> bool {
+pub(crate) fn has_record(cluster: &MySQLCluster) -> bool {
     let record = cluster.status.as_ref().and_then(|it| it.ha.as_ref());
     record.is_some_and(|record| record.version > 0)
 }
 
 /// The adoption ends when the cluster is healthy or needs an administrator's decision.
-fn progress(before: &MySQLCluster, cluster: &MySQLCluster) -> Progress {
+pub(crate) fn progress(before: &MySQLCluster, cluster: &MySQLCluster) -> Progress {
     let why = |cluster: &MySQLCluster| cluster.status.as_ref()?.why.clone();
     let situation = cluster
         .status

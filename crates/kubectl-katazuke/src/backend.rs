@@ -111,7 +111,7 @@ impl ResourceKind {
 
 /// Access to Kubernetes, the terminal, local files and the clock.
 pub trait Backend {
-    /// The API client, for commands that watch.
+    /// The API client, for commands that watch or that change many kinds of objects.
     fn client(&self) -> kube::Client;
 
     fn get_cluster(

@@ -177,7 +177,7 @@ pub enum Command {
     /// Take and list backups, and search the archived binary logs
     #[command(subcommand)]
     Backup(BackupCommand),
-    /// Create a new cluster from another cluster's backups
+    /// Create a new cluster from another cluster's backups, or take a cluster back in time
     Restore(RestoreArgs),
     /// Run game days (fault injection exercises) and view their results
     #[command(subcommand, name = "gameday")]
@@ -329,12 +329,25 @@ pub struct BackupCreateArgs {
 #[derive(Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "command-line flags")]
 pub struct RestoreArgs {
-    /// Name of the new MySQLCluster
-    #[arg(value_name = "NEW_NAME")]
+    /// Name of the new MySQLCluster, or with --replace of the existing one
+    #[arg(value_name = "NAME")]
     pub name: String,
-    /// MySQLCluster whose spec and backups are used; it is not changed
-    #[arg(long, value_name = "CLUSTER")]
-    pub from: String,
+    /// MySQLCluster whose spec and backups are used; append /UID for the backups of an earlier cluster with its name
+    #[arg(
+        long,
+        value_name = "CLUSTER[/UID]",
+        required_unless_present = "replace"
+    )]
+    pub from: Option<String>,
+    /// Replace the data of the existing cluster, which serves until the restore has succeeded and you confirm
+    #[arg(long, conflicts_with_all = ["databases", "image", "replicas", "without_backups", "dry_run"])]
+    pub replace: bool,
+    /// With --replace: go back to the PVCs of the replaced cluster with this UID
+    #[arg(long, value_name = "UID", requires = "replace", conflicts_with_all = ["from", "time", "before_gtid", "backup", "accept_inexact"])]
+    pub volumes_of: Option<String>,
+    /// With --replace: do not ask for confirmation
+    #[arg(long, requires = "replace")]
+    pub yes: bool,
     /// Restore up to this time, with Z, UTC or an offset, such as 2026-12-24T10:15:00+01:00 (default: the latest)
     #[arg(long, conflicts_with = "before_gtid")]
     pub time: Option<String>,

@@ -8,6 +8,7 @@ mod baseline;
 mod fake_backend;
 mod former;
 mod import;
+mod replace;
 mod search;
 
 use std::fmt::Write as _;

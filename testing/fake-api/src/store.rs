@@ -256,6 +256,12 @@ impl Store {
         if differs("uid") || differs("resourceVersion") {
             return Err(CONFLICT);
         }
+        if !body["dryRun"].is_null() {
+            return Ok(());
+        }
+        if body["propagationPolicy"] == "Orphan" {
+            self.orphan_dependents(&found["metadata"]["uid"]);
+        }
         if found["metadata"]["deletionTimestamp"].is_null() {
             *self.counts.entry(("delete", key.describe())).or_default() += 1;
             self.deleted.push(key.describe());
@@ -272,6 +278,15 @@ impl Store {
             self.put(key.clone(), object, owners.unwrap_or_default(), "MODIFIED");
         }
         Ok(())
+    }
+
+    fn orphan_dependents(&mut self, uid: &Value) {
+        for (key, (mut object, _)) in self.objects.clone() {
+            if let Some(Value::Array(owners)) = object.pointer_mut("/metadata/ownerReferences") {
+                owners.retain(|owner| owner["uid"] != *uid);
+                self.update(&key, object, "garbage-collector");
+            }
+        }
     }
 
     /// Whether a finalizer or PVC protection blocks removal.

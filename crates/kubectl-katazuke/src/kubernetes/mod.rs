@@ -37,7 +37,7 @@ use crate::exit::ExitStatus;
 
 pub(crate) use connection::{connect, credential_failure, describe_failure};
 
-const FIELD_MANAGER: &str = "kubectl-katazuke";
+pub(crate) const FIELD_MANAGER: &str = "kubectl-katazuke";
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) struct KubernetesBackend(Client);
@@ -60,7 +60,11 @@ impl KubernetesBackend {
     }
 }
 
-fn api_error(operation: &str, target: NamespacedName<'_>, error: &kube::Error) -> PluginError {
+pub(crate) fn api_error(
+    operation: &str,
+    target: NamespacedName<'_>,
+    error: &kube::Error,
+) -> PluginError {
     let NamespacedName { namespace, name } = target;
     let context = format!("failed to {operation} {name} in namespace {namespace}");
     let kube::Error::Api(status) = error else {
@@ -82,14 +86,14 @@ fn game_day_list_error(plural: &str, namespace: &str, error: &kube::Error) -> Pl
     list_error
 }
 
-fn post_params() -> PostParams {
+pub(crate) fn post_params() -> PostParams {
     PostParams {
         field_manager: Some(FIELD_MANAGER.to_owned()),
         ..PostParams::default()
     }
 }
 
-fn patch_params() -> PatchParams {
+pub(crate) fn patch_params() -> PatchParams {
     PatchParams {
         field_manager: Some(FIELD_MANAGER.to_owned()),
         ..PatchParams::default()

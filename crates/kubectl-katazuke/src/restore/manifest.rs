@@ -1,144 +1,188 @@
 //! Derives the new MySQLCluster from the source's spec.
 //!
 //! Under another name, the new cluster runs beside the source and must not claim its addresses.
-//! Under the same name, it replaces a lost source and keeps them. Metadata is never copied: it has
-//! requests for the source's instances and the tracking labels of GitOps tools.
+//! Under the same name, it replaces a lost source and keeps them. Everything is copied unless a note
+//! names it and gives the reason.
 
-use api::{MySQLCluster, MySQLClusterSpec, PodTemplate, ProxySpec, RestoreSpec, ServiceTemplate};
+use api::{MySQLCluster, MySQLClusterSpec, PodTemplate, RestoreSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use kube::ResourceExt;
-use manifests::labels::CLUSTER;
+use manifests::labels::{CLUSTER, SHARD};
+use wire::backup::{ACCEPT_INEXACT_RESTORE, IGNORE_BACKUPS};
 
-use crate::PluginError;
-use crate::backup::backup_spec;
 use crate::cli::RestoreArgs;
 
 /// The Pod labels whose value is the cluster's name.
 const NAME_LABELS: [&str; 2] = [CLUSTER, "app.kubernetes.io/instance"];
+/// kubectl's copy of the manifest, which is not a setting.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Returns the cluster, and notes on what the user may not expect.
 pub(super) fn build(
     source: &MySQLCluster,
     args: &RestoreArgs,
-    target: RestoreSpec,
-) -> Result<(MySQLCluster, Vec<String>), PluginError> {
+    restore: RestoreSpec,
+) -> (MySQLCluster, Vec<String>) {
     let name = &args.name;
     let source_name = source.name_any();
-    let backup = backup_spec(source)?;
-    let path = [source.namespace(), Some(source.name_any()), source.uid()];
-    let restore = RestoreSpec {
-        store: backup.store.clone(),
-        cluster: path.into_iter().flatten().collect::<Vec<_>>().join("/"),
-        ..target
-    };
-    let mut spec = copy_spec(&source.spec, restore);
+    let mut cluster = MySQLCluster::new(name, source.spec.clone());
+    let mut notes = Notes(Vec::new());
+    copy_metadata(source, &mut cluster, &mut notes);
+    if args.accept_inexact {
+        let key = ACCEPT_INEXACT_RESTORE.to_owned();
+        cluster.annotations_mut().insert(key, "true".to_owned());
+    }
+    let spec = &mut cluster.spec;
+    spec.restore = Some(restore);
     spec.replicas = args.replicas.unwrap_or(spec.replicas);
     if args.without_backups {
         spec.backup = None;
     }
-    let mut notes = Vec::new();
+    notes.omit(
+        "spec.adopt",
+        &mut spec.adopt,
+        "the data comes from a backup",
+    );
+    notes.omit(
+        "spec.source",
+        &mut spec.source,
+        "replication would continue past the restore's target",
+    );
+    notes.omit(
+        "spec.offline",
+        &mut spec.offline,
+        "the restore would not start",
+    );
+    notes.omit(
+        "spec.paused",
+        &mut spec.paused,
+        "the restore would not start",
+    );
     if *name != source_name {
-        let omitted = omit_exclusive_settings(&mut spec).join(", ");
-        if !omitted.is_empty() {
-            notes.push(format!(
-                "Not copied from {source_name}: {omitted}. Set them if {name} replaces it."
-            ));
-        }
+        omit_exclusive_settings(spec, &mut notes);
         rename_in_selectors(&mut spec.pod_template, &source_name, name);
         if !spec.pod_template.labels.is_empty() {
-            notes.push(format!(
+            notes.0.push(format!(
                 "Warning: {name} has the Pod labels of {source_name}. Check that your own \
                  Services do not select its Pods."
             ));
         }
-        if spec.backup.is_some() {
-            notes.push(format!(
+        if let Some(backup) = &spec.backup {
+            notes.0.push(format!(
                 "{name} writes its own backups to {}. They remain after it is deleted.",
                 backup.store.url
             ));
         }
     }
-    let mut cluster = MySQLCluster::new(name, spec);
-    cluster.metadata.namespace = source.namespace();
-    if args.accept_inexact {
-        let key = wire::backup::ACCEPT_INEXACT_RESTORE.to_owned();
-        cluster.annotations_mut().insert(key, "true".to_owned());
-    }
-    Ok((cluster, notes))
+    (cluster, notes.0)
 }
 
-/// The source's Service holds the port.
-fn without_node_port(service: ServiceTemplate) -> ServiceTemplate {
-    ServiceTemplate {
-        node_port: None,
-        ..service
-    }
-}
+struct Notes(Vec<String>);
 
-/// Lists every field, so that a new one needs a decision.
-fn copy_spec(source: &MySQLClusterSpec, restore: RestoreSpec) -> MySQLClusterSpec {
-    let source = source.clone();
-    MySQLClusterSpec {
-        replicas: source.replicas,
-        image: source.image,
-        storage: source.storage,
-        resources: source.resources,
-        config: source.config,
-        config_map_ref: source.config_map_ref,
-        components: source.components,
-        pod_template: source.pod_template,
-        primary_service: without_node_port(source.primary_service),
-        replica_service: without_node_port(source.replica_service),
-        proxy: source.proxy.map(|proxy| ProxySpec {
-            service: without_node_port(proxy.service),
-            ..proxy
-        }),
-        // The source's names and certificate do not identify the new cluster.
-        tls: None,
-        password: source.password,
-        durability: source.durability,
-        deletion: source.deletion,
-        backup: source.backup,
-        rebuild: source.rebuild,
-        reads: source.reads,
-        max_replica_lag_seconds: source.max_replica_lag_seconds,
-        failover: source.failover,
-        maintenance_window: source.maintenance_window,
-        max_drain_wait: source.max_drain_wait,
-        comparison: source.comparison,
-        restore: Some(restore),
-        adopt: None,
-        source: None,
-        game_days: None,
-        offline: false,
-        paused: false,
-    }
-}
-
-/// Resets the settings that do not suit a second cluster, and returns their paths.
-fn omit_exclusive_settings(spec: &mut MySQLClusterSpec) -> Vec<&'static str> {
-    let mut omitted = Vec::new();
-    // Annotations claim DNS names and addresses. Without them, a load balancer may be public.
-    let services = [
-        ("spec.primaryService", &mut spec.primary_service),
-        ("spec.replicaService", &mut spec.replica_service),
-    ];
-    let proxy = spec.proxy.as_mut();
-    let proxy = proxy.map(|proxy| ("spec.proxy.service", &mut proxy.service));
-    for (path, service) in services.into_iter().chain(proxy) {
-        if std::mem::take(service) != ServiceTemplate::default() {
-            omitted.push(path);
+impl Notes {
+    /// Resets a setting, and reports it if it was set.
+    fn omit<T: Default + PartialEq>(&mut self, path: &str, value: &mut T, reason: &str) {
+        if std::mem::take(value) != T::default() {
+            self.report(path, reason);
         }
     }
-    if std::mem::take(&mut spec.deletion.protection) {
-        omitted.push("spec.deletion.protection");
+
+    fn report(&mut self, what: &str, reason: &str) {
+        self.0
+            .push(format!("Not copied: {what}, because {reason}."));
     }
-    // The PVC may attach to only one node, where the source's archiver runs.
-    let on_pvc = spec.backup.take_if(|it| it.store.url.starts_with("pvc://"));
-    if on_pvc.is_some() {
-        omitted.push("spec.backup");
+}
+
+fn copy_metadata(source: &MySQLCluster, cluster: &mut MySQLCluster, notes: &mut Notes) {
+    cluster.metadata.namespace = source.namespace();
+    let mut omitted = Vec::new();
+    for (key, value) in source.labels() {
+        if key == SHARD {
+            cluster.labels_mut().insert(key.clone(), value.clone());
+        } else {
+            omitted.push(format!("label {key}"));
+        }
     }
-    omitted
+    for (key, value) in source.annotations() {
+        if key == IGNORE_BACKUPS && cluster.metadata.name == source.metadata.name {
+            cluster.annotations_mut().insert(key.clone(), value.clone());
+        } else if key != LAST_APPLIED {
+            omitted.push(format!("annotation {key}"));
+        }
+    }
+    if !omitted.is_empty() {
+        let reason = "metadata can refer to the original's instances, or make a GitOps tool prune \
+                      the new cluster";
+        notes.report(&omitted.join(", "), reason);
+    }
+}
+
+/// Resets the settings that do not suit a second cluster. Lists every field, so that a new one needs
+/// a decision.
+fn omit_exclusive_settings(spec: &mut MySQLClusterSpec, notes: &mut Notes) {
+    let MySQLClusterSpec {
+        primary_service,
+        replica_service,
+        proxy,
+        tls,
+        deletion,
+        backup,
+        game_days,
+        replicas: _,
+        image: _,
+        storage: _,
+        resources: _,
+        config: _,
+        config_map_ref: _,
+        components: _,
+        pod_template: _,
+        password: _,
+        durability: _,
+        rebuild: _,
+        reads: _,
+        max_replica_lag_seconds: _,
+        failover: _,
+        maintenance_window: _,
+        max_drain_wait: _,
+        comparison: _,
+        restore: _,
+        adopt: _,
+        source: _,
+        offline: _,
+        paused: _,
+    } = spec;
+    // The type is reset too: without its annotations, a load balancer may be public.
+    let taken = "the original holds its addresses, ports and DNS names";
+    notes.omit("spec.primaryService", primary_service, taken);
+    notes.omit("spec.replicaService", replica_service, taken);
+    if let Some(proxy) = proxy {
+        notes.omit("spec.proxy.service", &mut proxy.service, taken);
+    }
+    notes.omit(
+        "spec.tls",
+        tls,
+        "its names and certificate identify the original",
+    );
+    notes.omit(
+        "spec.deletion.protection",
+        &mut deletion.protection,
+        "a copy is often temporary",
+    );
+    notes.omit(
+        "spec.gameDays",
+        game_days,
+        "faults must be allowed for each cluster",
+    );
+    if backup
+        .as_ref()
+        .is_some_and(|it| it.store.url.starts_with("pvc://"))
+    {
+        notes.omit(
+            "spec.backup",
+            backup,
+            "the store's PVC may attach to only one node",
+        );
+    }
 }
 
 /// Makes the rules that spread the source's Pods spread the new Pods. Unchanged, a required

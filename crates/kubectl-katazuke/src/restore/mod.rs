@@ -4,6 +4,7 @@
 
 mod image;
 mod manifest;
+mod replace;
 mod target;
 
 use api::{MySQLCluster, RESTORED, RestorePhase};
@@ -31,18 +32,31 @@ pub(crate) async fn run(
     args: &RestoreArgs,
 ) -> Result<ExitStatus, PluginError> {
     let restore_target = target::parse(args, backend.now())?;
-    let Some(source) = find_cluster(backend, invocation.object_ref(&args.from)).await? else {
+    let from = target::parse_source(args)?;
+    if args.replace {
+        let request = replace::Request::new(args, from, restore_target)?;
+        return Box::pin(replace::run(invocation, backend, out, args, request)).await;
+    }
+    let Some(source) = find_cluster(backend, invocation.object_ref(from.name)).await? else {
         return Err(PluginError::not_found(format!(
             "MySQLCluster {} not found in namespace {}; to restore a deleted cluster, apply a \
              manifest with spec.restore (docs/guide/restore.md)",
-            args.from, invocation.namespace
+            from.name, invocation.namespace
         )));
     };
     let image = match &args.image {
         Some(image) => image.clone(),
+        // The status describes only the current cluster's backups.
+        None if from
+            .uid
+            .is_some_and(|uid| source.uid().as_deref() != Some(uid)) =>
+        {
+            source.spec.image.clone()
+        }
         None => image::select(backend, &source, &restore_target).await?,
     };
-    let (mut cluster, mut notes) = manifest::build(&source, args, restore_target)?;
+    let restore = target::with_source(restore_target, &source, from.uid)?;
+    let (mut cluster, mut notes) = manifest::build(&source, args, restore);
     notes.extend(image::apply(&mut cluster.spec, &source, image));
     if args.dry_run {
         print_manifest(invocation, out, &cluster).await?;
@@ -107,8 +121,8 @@ pub(crate) async fn check_name_is_free(
     let name = target.name;
     if find_cluster(backend, target).await?.is_some() {
         return Err(PluginError::refused(format!(
-            "MySQLCluster {name} already exists, and a restore never overwrites a cluster; choose \
-             another name"
+            "MySQLCluster {name} already exists; choose another name, or add --replace to replace \
+             its data"
         )));
     }
     for (other, service) in conflicting_clusters(name) {

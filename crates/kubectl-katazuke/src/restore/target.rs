@@ -1,10 +1,12 @@
 //! Validates the arguments of `restore`. The API server does not see those of a dry run.
 
-use api::{RestoreSpec, TimeError};
+use api::{MySQLCluster, RestoreSpec, TimeError};
 use k8s_openapi::jiff::Timestamp;
 use k8s_openapi::jiff::civil::DateTime;
+use kube::ResourceExt;
 
 use crate::PluginError;
+use crate::backup::backup_spec;
 use crate::cli::RestoreArgs;
 
 pub(crate) const NAME_LENGTH_MAX: usize = 40;
@@ -30,6 +32,48 @@ pub(super) fn parse(args: &RestoreArgs, now: Timestamp) -> Result<RestoreSpec, P
         before_gtid: args.before_gtid.clone(),
         databases: args.databases.clone(),
         ..RestoreSpec::default()
+    })
+}
+
+/// The value of `--from`.
+#[derive(Clone, Copy)]
+pub(super) struct Source<'a> {
+    pub name: &'a str,
+    pub uid: Option<&'a str>,
+}
+
+pub(super) fn parse_source(args: &RestoreArgs) -> Result<Source<'_>, PluginError> {
+    let text = args.from.as_ref().unwrap_or(&args.name);
+    let Some((name, uid)) = text.split_once('/') else {
+        return Ok(Source {
+            name: text,
+            uid: None,
+        });
+    };
+    if !is_cluster_name(name) || !is_uuid(uid) {
+        return Err(PluginError::refused(format!(
+            "--from {text} is neither NAME nor NAME/UID; give the full UID, and the namespace \
+             with --namespace"
+        )));
+    }
+    Ok(Source {
+        name,
+        uid: Some(uid),
+    })
+}
+
+/// Adds the store of `source`, and selects its backups or those of its namesake with `uid`.
+pub(super) fn with_source(
+    target: RestoreSpec,
+    source: &MySQLCluster,
+    uid: Option<&str>,
+) -> Result<RestoreSpec, PluginError> {
+    let uid = uid.map(str::to_owned).or_else(|| source.uid());
+    let path = [source.namespace(), Some(source.name_any()), uid];
+    Ok(RestoreSpec {
+        store: backup_spec(source)?.store.clone(),
+        cluster: path.into_iter().flatten().collect::<Vec<_>>().join("/"),
+        ..target
     })
 }
 
@@ -66,10 +110,12 @@ fn is_one_gtid(text: &str) -> bool {
         }
         _ => return false,
     };
-    uuid.split('-').map(str::len).eq([8, 4, 4, 4, 12])
-        && uuid.chars().all(|c| c.is_ascii_hexdigit() || c == '-')
-        && !number.starts_with(['0', '+'])
-        && number.parse::<u64>().is_ok()
+    is_uuid(uuid) && !number.starts_with(['0', '+']) && number.parse::<u64>().is_ok()
+}
+
+fn is_uuid(text: &str) -> bool {
+    text.split('-').map(str::len).eq([8, 4, 4, 4, 12])
+        && text.chars().all(|c| c.is_ascii_hexdigit() || c == '-')
 }
 
 #[cfg(test)]

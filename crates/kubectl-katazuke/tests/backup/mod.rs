@@ -33,7 +33,6 @@ fn restored_depot() -> api::MySQLClusterSpec {
     api::MySQLClusterSpec {
         restore: Some(serde_json::from_value(restore).unwrap()),
         adopt: None,
-        game_days: None,
         offline: false,
         paused: false,
         ..source.spec
@@ -183,7 +182,8 @@ async fn restore_creates_the_manifest_of_its_dry_run() {
         &format!("{arguments} --without-backups --dry-run"),
     )
     .await;
-    let manifest: MySQLCluster = serde_yaml_ng::from_str(&manifest).unwrap();
+    let manifest: MySQLCluster =
+        serde_yaml_ng::from_str(manifest.split("Not copied").next().unwrap()).unwrap();
     run(
         &backend,
         &format!("{arguments} --without-backups --no-wait"),
@@ -218,15 +218,25 @@ async fn second_cluster_does_not_collide_with_its_source() {
     expected.replica_service = ServiceTemplate::default();
     expected.deletion.protection = false;
     expected.backup = None;
+    expected.tls = None;
+    expected.game_days = None;
     let template = serde_json::to_string(&expected.pod_template).unwrap();
     let template = template
         .replace(r#"cluster":"depot""#, r#"cluster":"copy""#)
         .replace(r#"["depot","#, r#"["copy","#);
     expected.pod_template = serde_json::from_str(&template).unwrap();
     assert_eq!(cluster.spec, expected);
-    let notes = "Not copied from depot: spec.primaryService, spec.replicaService, \
-                 spec.deletion.protection, spec.backup. Set them if copy replaces it.\n\
-                 Warning: copy has the Pod labels of depot. Check that your own Services do not \
+    let omitted = output.split("Not copied: ").skip(1);
+    let omitted: Vec<_> = omitted
+        .map(|it| it.split_once(", because ").unwrap().0)
+        .collect();
+    assert_eq!(
+        omitted.join(" "),
+        "label app.kubernetes.io/instance, annotation mysql.katazuke.dev/fenced spec.adopt \
+         spec.offline spec.paused spec.primaryService spec.replicaService spec.tls \
+         spec.deletion.protection spec.gameDays spec.backup"
+    );
+    let notes = "Warning: copy has the Pod labels of depot. Check that your own Services do not \
                  select its Pods.\n";
     assert!(output.ends_with(notes), "{output}");
 }

@@ -38,6 +38,8 @@ fn fixture_path(name: &str) -> PathBuf {
 
 #[derive(Default)]
 pub(crate) struct FakeBackend {
+    /// For commands that use the API client.
+    pub(crate) client: Option<kube::Client>,
     pub(crate) patches: RefCell<Vec<Value>>,
     pub(crate) dropped: RefCell<Vec<String>>,
     pub(crate) deleted: RefCell<Vec<String>>,
@@ -67,7 +69,7 @@ pub(crate) struct FakeBackend {
 
 impl Backend for FakeBackend {
     fn client(&self) -> kube::Client {
-        unreachable!("commands that watch are tested against a real API server")
+        self.client.clone().unwrap()
     }
 
     async fn get_cluster(&self, target: NamespacedName<'_>) -> Result<MySQLCluster, PluginError> {
@@ -378,6 +380,7 @@ impl Backend for FakeBackend {
     async fn wait_before_poll(&self) {
         self.polls.set(self.polls.get() + 1);
         assert!(self.polls.get() < 100, "the command does not stop polling");
+        tokio::task::yield_now().await;
     }
 
     fn now(&self) -> Timestamp {
