@@ -179,6 +179,8 @@ pub enum Command {
     Backup(BackupCommand),
     /// Create a new cluster from another cluster's backups, or take a cluster back in time
     Restore(RestoreArgs),
+    /// Recover the rows that a bad statement deleted, changed or dropped
+    Recover(crate::recover::RecoverArgs),
     /// Run game days (fault injection exercises) and view their results
     #[command(subcommand, name = "gameday")]
     GameDay(GameDayCommand),

@@ -154,6 +154,9 @@ pub async fn run(
         }
         Command::Adopt(args) => adopt::run(invocation, backend, out, args).await,
         Command::Backup(args) => backup::run(invocation, backend, out, args).await,
+        Command::Recover(args) => {
+            Box::pin(crate::recover::run(invocation, backend, out, args)).await
+        }
         Command::Restore(args) => restore::run(invocation, backend, out, args).await,
         Command::GameDay(args) => game_day::run(invocation, backend, out, args).await,
         Command::Completion { shell } => print_completion(*shell, out).await,

@@ -17,9 +17,10 @@ pub enum ExitStatus {
     /// `status --check`: the cluster is not Ready.
     NotReady,
     /// `compare`: the standby differs from its source, or an instance from the primary.
+    /// `recover`: rows are in conflict.
     Different,
     /// `compare`: no difference was found, but something was not compared. `backup search`: part
-    /// of the range was not searched.
+    /// of the range was not searched. `recover`: something was not undone.
     Incomplete,
     /// `mysql`: the exit code of the client.
     ClientExit(u8),

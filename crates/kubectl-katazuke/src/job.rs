@@ -39,7 +39,11 @@ impl Platform {
     /// `build` gets the operator's image.
     pub(crate) fn job(self, build: impl FnOnce(&str) -> Job) -> Job {
         let container = self.0.containers.iter().find(|it| it.name == CONTAINER);
-        let mut job = build(container.and_then(|it| it.image.as_deref()).unwrap_or_default());
+        let mut job = build(
+            container
+                .and_then(|it| it.image.as_deref())
+                .unwrap_or_default(),
+        );
         if let Some(pod) = job.spec.as_mut().and_then(|it| it.template.spec.as_mut()) {
             pod.security_context = self.0.security_context;
             let affinity = pod.affinity.get_or_insert_default();
@@ -51,7 +55,10 @@ impl Platform {
 
 /// Omits the status, in which an earlier automatic restore would keep scheduled events enabled.
 pub(crate) fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, StepError> {
-    let cluster = MySQLCluster { status: None, ..cluster.clone() };
+    let cluster = MySQLCluster {
+        status: None,
+        ..cluster.clone()
+    };
     manifests::validate(&cluster).map_err(|errors| {
         let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
         StepError::refused(format!("the spec is invalid: {}", errors.join("; ")))
@@ -81,7 +88,9 @@ impl JobWatch {
         job: &Job,
     ) -> Result<JobState, StepError> {
         let (name, namespace) = (job.name_any(), job.namespace().unwrap_or_default());
-        let pods = objects.pods_of(label(job, CLUSTER_UID).unwrap_or_default()).await?;
+        let pods = objects
+            .pods_of(label(job, CLUSTER_UID).unwrap_or_default())
+            .await?;
         let pod = pods.iter().find(|pod| is_owned_by(*pod, job));
         // The Pod's phase is ignored, because an injected sidecar may keep running.
         let state = pod.and_then(|pod| {
@@ -93,7 +102,9 @@ impl JobWatch {
             let output = ended.message.unwrap_or_default();
             let cause = match serde_json::from_str(&output) {
                 Ok(JobResult::Restored(summary)) => return Ok(JobState::Succeeded(summary)),
-                Ok(JobResult::Failed(problem)) => format!("{}: {}", problem.reason, problem.message),
+                Ok(JobResult::Failed(problem)) => {
+                    format!("{}: {}", problem.reason, problem.message)
+                }
                 Ok(_) | Err(_) => format!(
                     "exit code {} ({}): {}",
                     ended.exit_code,
@@ -111,18 +122,27 @@ impl JobWatch {
         }
         self.idle_polls += 1;
         let uid = pod.map_or(job.uid(), ResourceExt::uid);
-        let events = backend.list_events(NamespacedName::new(&namespace, &name)).await;
+        let events = backend
+            .list_events(NamespacedName::new(&namespace, &name))
+            .await;
         let warning = events.into_iter().flatten().rfind(|event| {
             event.type_.as_deref() == Some("Warning")
                 && event.regarding.as_ref().is_some_and(|it| it.uid == uid)
         });
-        let warning = warning.and_then(|it| it.note).map(|it| format!(": {it}")).unwrap_or_default();
+        let warning = warning
+            .and_then(|it| it.note)
+            .map(|it| format!(": {it}"))
+            .unwrap_or_default();
         if self.idle_polls > pod.map_or(POLLS_WITHOUT_POD_MAX, |_| POLLS_BEFORE_START_MAX) {
-            return Ok(JobState::Failed(format!("Job {name} has no running Pod{warning}")));
+            return Ok(JobState::Failed(format!(
+                "Job {name} has no running Pod{warning}"
+            )));
         }
         // Each rejection names another Pod, so it would be printed again and again.
         let warning = pod.map_or("", |_| warning.trim_end_matches('.'));
-        Ok(JobState::Waiting(format!("Waiting for the Pod of Job {name}{warning}.")))
+        Ok(JobState::Waiting(format!(
+            "Waiting for the Pod of Job {name}{warning}."
+        )))
     }
 }
 

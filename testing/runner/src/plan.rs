@@ -300,6 +300,8 @@ fn full(tier: Tier) -> Vec<Step> {
             step("backup and restore", 60, e2e(&["backup::"], 1)),
             step("scratch volumes", 15, e2e(&["scratch::"], 1)),
             step("restore of a predecessor", 30, e2e(&["predecessor::"], 1)),
+            step("recovery of rows", 20, e2e(&["recover::"], 1)),
+            step("replacement of a cluster", 20, e2e(&["replace::"], 1)),
             step("migrations and standbys", 30, e2e(&["standby::"], 1)),
             step("MySQL 8.4 image", 15, e2e(&["mysql_image::"], 1)),
             step("examples of the manual", 60, e2e(&["manual::"], 1)),

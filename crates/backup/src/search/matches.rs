@@ -29,6 +29,8 @@ pub(super) struct Matches {
     groups: Groups,
     commits_without_prepare: u64,
     most_rows: u64,
+    /// The transactions that only `--min-rows` excludes.
+    too_small: u64,
     report: Report,
 }
 
@@ -46,6 +48,7 @@ impl Matches {
             groups: Groups::default(),
             commits_without_prepare: 0,
             most_rows: 0,
+            too_small: 0,
             report: Report {
                 since: *period.start(),
                 until: *period.end(),
@@ -103,6 +106,7 @@ impl Matches {
         let mut statements = summary.statements.iter();
         let statement = statements.find(|it| self.filter.accepts_statement(&parse(it)));
         if !self.filter.accepts_rows(rows) && statement.is_none() && !summary.is_incomplete {
+            self.too_small += u64::from(rows.total() > 0);
             return;
         }
         let position = self.add_to_list(summary, statement, rows);
@@ -212,6 +216,14 @@ impl Matches {
             report
                 .notes
                 .push("Without --since, the range is 24 hours long.".to_owned());
+        }
+        if self.too_small > 0 && !report.groups.is_empty() {
+            report.notes.push(format!(
+                "Smaller transactions that --min-rows leaves out of the groups: {}. If the mistake \
+                 ran in batches, a recovery would miss the last one. In that case, search the \
+                 group's period without --min-rows.",
+                self.too_small
+            ));
         }
         if self.commits_without_prepare > 0 {
             report.notes.push(format!(

@@ -7,8 +7,6 @@ use serde_json::Value;
 
 use crate::PluginError;
 
-const REPLACED: &str = "mysql.katazuke.dev/replaced";
-
 /// A cluster's directory in a store.
 #[derive(Clone, Copy)]
 pub(super) struct ClusterId<'a> {
@@ -94,10 +92,8 @@ pub(super) fn current_use(id: ClusterId<'_>, clusters: &[Value], jobs: &[Value])
 /// The MySQLCluster that took the former cluster's place.
 pub(super) fn successor(id: ClusterId<'_>, clusters: &[Value]) -> Option<String> {
     let has_replaced = |cluster: &&Value| {
-        let replaced = cluster["metadata"]["annotations"][REPLACED].as_str();
-        replaced.is_some_and(|list| list.split(',').any(|it| it.trim() == id.uid))
-            || id.may_be(text(cluster, "/status/backup/unrestoredPredecessor"), "")
-            || (id.may_be(&full_name(cluster), "") && has_source(id, cluster))
+        id.may_be(text(cluster, "/status/backup/unrestoredPredecessor"), "")
+            || id.may_be(&full_name(cluster), "")
     };
     clusters.iter().find(has_replaced).map(full_name)
 }

@@ -84,7 +84,10 @@ pub(crate) async fn run(
     if invocation.is_json() {
         print_json(out, &report).await?;
     } else {
-        let client = format!("kubectl katazuke mysql {name} {}", invocation.target_options());
+        let client = format!(
+            "kubectl katazuke mysql {name} {}",
+            invocation.target_options()
+        );
         print_text(out, &text::render(&report, args, &client)).await?;
     }
     let tables = &report.tables;

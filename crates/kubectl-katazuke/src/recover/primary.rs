@@ -16,7 +16,9 @@ use crate::text::printable;
 /// About two minutes, which outlast a failover.
 const ATTEMPTS_MAX: u32 = 60;
 /// Lock conflicts, and a server that is stopping, starting, read-only or offline.
-const TRANSIENT_ERRORS: [u16; 12] = [1045, 1053, 1205, 1213, 1290, 1317, 1836, 2002, 2006, 2013, 3032, 3169];
+const TRANSIENT_ERRORS: [u16; 12] = [
+    1045, 1053, 1205, 1213, 1290, 1317, 1836, 2002, 2006, 2013, 3032, 3169,
+];
 /// Rows take space in a table, in its indexes and in the binary log.
 const SPACE_PER_BYTE: u64 = 3;
 
@@ -28,8 +30,17 @@ pub(super) struct PrimaryPod<'a, B> {
 }
 
 impl<'a, B: Backend> PrimaryPod<'a, B> {
-    pub(super) fn new(invocation: &'a Invocation<'a>, backend: &'a B, cluster: &'a MySQLCluster) -> Self {
-        Self { invocation, backend, cluster, last_message: RefCell::default() }
+    pub(super) fn new(
+        invocation: &'a Invocation<'a>,
+        backend: &'a B,
+        cluster: &'a MySQLCluster,
+    ) -> Self {
+        Self {
+            invocation,
+            backend,
+            cluster,
+            last_message: RefCell::default(),
+        }
     }
 
     pub(super) fn show(&self, message: &str) {
@@ -40,7 +51,10 @@ impl<'a, B: Backend> PrimaryPod<'a, B> {
 
     async fn name(&self) -> Result<String, PluginError> {
         let name = self.cluster.name_any();
-        let current = self.backend.get_cluster(self.invocation.object_ref(&name)).await?;
+        let current = self
+            .backend
+            .get_cluster(self.invocation.object_ref(&name))
+            .await?;
         if current.uid() != self.cluster.uid() {
             return Err(PluginError::failed(format!("{name} has been replaced")));
         }
@@ -50,7 +64,10 @@ impl<'a, B: Backend> PrimaryPod<'a, B> {
 
     /// Repeats a request until it has a result. A request to a lost node would never end, so it is
     /// abandoned when another Pod becomes the primary.
-    async fn retry<T>(&self, request: impl AsyncFn(&str) -> Result<T, PluginError>) -> io::Result<T> {
+    async fn retry<T>(
+        &self,
+        request: impl AsyncFn(&str) -> Result<T, PluginError>,
+    ) -> io::Result<T> {
         let attempt = async || {
             let pod = self.name().await?;
             let mut result = pin!(request(&pod));
@@ -61,7 +78,9 @@ impl<'a, B: Backend> PrimaryPod<'a, B> {
                     () = self.backend.wait_before_poll() => {}
                 }
                 if self.name().await.is_ok_and(|it| it != pod) {
-                    return Err(PluginError::failed(format!("{pod} is no longer the primary")));
+                    return Err(PluginError::failed(format!(
+                        "{pod} is no longer the primary"
+                    )));
                 }
             }
         };
@@ -85,12 +104,20 @@ impl<B: Backend> Primary for PrimaryPod<'_, B> {
         let request = async |pod: &str| {
             let container = mysqld_container(self.invocation, pod);
             let mut stdout = Vec::new();
-            let ended = self.backend.exec(container, &command, ExecInput::Bytes(script), &mut stdout).await?;
+            let ended = self
+                .backend
+                .exec(container, &command, ExecInput::Bytes(script), &mut stdout)
+                .await?;
             let line = ended.stderr.lines().rfind(|it| it.starts_with("ERROR "));
-            let message = format!("the mysql client in {pod} failed: {}", line.unwrap_or(&ended.stderr));
+            let message = format!(
+                "the mysql client in {pod} failed: {}",
+                line.unwrap_or(&ended.stderr)
+            );
             match line.and_then(|it| it.split(' ').nth(1)?.parse().ok()) {
                 _ if ended.code == 0 => Ok(Ok(String::from_utf8_lossy(&stdout).into_owned())),
-                Some(code) if !TRANSIENT_ERRORS.contains(&code) => Ok(Err(io::Error::other(message))),
+                Some(code) if !TRANSIENT_ERRORS.contains(&code) => {
+                    Ok(Err(io::Error::other(message)))
+                }
                 Some(_) | None => Err(PluginError::failed(message)),
             }
         };
@@ -100,7 +127,9 @@ impl<B: Backend> Primary for PrimaryPod<'_, B> {
     async fn require_space(&self, row_bytes: u64) -> io::Result<()> {
         let request = async |pod: &str| {
             let pod = self.invocation.object_ref(pod);
-            self.backend.http_get(pod, layout::PROBE_PORT, "/metrics").await
+            self.backend
+                .http_get(pod, layout::PROBE_PORT, "/metrics")
+                .await
         };
         check_space(&Box::pin(self.retry(request)).await?, row_bytes).map_err(io::Error::other)
     }
@@ -116,8 +145,12 @@ impl<B: Backend> Primary for PrimaryPod<'_, B> {
 /// Leaves a twentieth of the volume to the application.
 fn check_space(metrics: &str, row_bytes: u64) -> Result<(), String> {
     let gauge = |name: &str| {
-        let value = metrics.lines().find_map(|it| it.strip_prefix(name)?.trim().parse::<u64>().ok());
-        value.ok_or_else(|| format!("the primary does not report {name}, so its free space is unknown"))
+        let value = metrics
+            .lines()
+            .find_map(|it| it.strip_prefix(name)?.trim().parse::<u64>().ok());
+        value.ok_or_else(|| {
+            format!("the primary does not report {name}, so its free space is unknown")
+        })
     };
     let free = gauge("katazuke_agent_disk_free_bytes")?;
     let needed = row_bytes * SPACE_PER_BYTE + gauge("katazuke_agent_disk_total_bytes")? / 20;
@@ -140,7 +173,11 @@ mod tests {
     fn rows_need_known_space_with_a_reserve() {
         let metrics = "katazuke_agent_disk_total_bytes 2000\nkatazuke_agent_disk_free_bytes 400\n";
         assert_eq!(check_space(metrics, 100), Ok(()));
-        assert!(check_space(metrics, 101).unwrap_err().contains("spec.storage.size"));
+        assert!(
+            check_space(metrics, 101)
+                .unwrap_err()
+                .contains("spec.storage.size")
+        );
         assert!(check_space("", 0).unwrap_err().contains("unknown"));
     }
 }

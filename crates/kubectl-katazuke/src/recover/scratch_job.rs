@@ -48,10 +48,16 @@ impl<'a, B: Backend> ScratchJob<'a, B> {
             failures = if state.is_ok() { 0 } else { failures + 1 };
             has_waited |= state.is_ok();
             match state {
-                Ok(JobState::Running(pod, Some(it))) if it.stage == recovery::READY => return Ok(pod),
-                Ok(JobState::Running(_, progress)) => self.primary.show(&describe_progress(progress)),
+                Ok(JobState::Running(pod, Some(it))) if it.stage == recovery::READY => {
+                    return Ok(pod);
+                }
+                Ok(JobState::Running(_, progress)) => {
+                    self.primary.show(&describe_progress(progress))
+                }
                 Ok(JobState::Waiting(message)) => self.primary.show(&message),
-                Ok(JobState::Succeeded(_)) => return Err(self.fail("the Job's Pod has ended").await),
+                Ok(JobState::Succeeded(_)) => {
+                    return Err(self.fail("the Job's Pod has ended").await);
+                }
                 Ok(JobState::Failed(cause)) => return Err(self.fail(&cause).await),
                 Err(StepError::Transient(_)) if failures < FAILED_POLLS_MAX => {}
                 Err(StepError::Transient(error) | StepError::Final(error)) => return Err(error),
@@ -64,17 +70,26 @@ impl<'a, B: Backend> ScratchJob<'a, B> {
         let name = &self.name;
         match self.objects.get::<Job>(name).await? {
             Some(job) if !is_owned_by(&job, self.primary.cluster) => {
-                return Err(StepError::refused(format!("Job {name} belongs to another cluster; delete it")));
+                return Err(StepError::refused(format!(
+                    "Job {name} belongs to another cluster; delete it"
+                )));
             }
             Some(job) => {
-                let state = watch.poll(self.primary.backend, &self.objects, &job).await?;
+                let state = watch
+                    .poll(self.primary.backend, &self.objects, &job)
+                    .await?;
                 let has_ended = matches!(state, JobState::Succeeded(_) | JobState::Failed(_))
-                    || job.status.as_ref().is_some_and(|it| it.failed > Some(0) || it.succeeded > Some(0));
+                    || job
+                        .status
+                        .as_ref()
+                        .is_some_and(|it| it.failed > Some(0) || it.succeeded > Some(0));
                 if has_waited || !has_ended {
                     return Ok(state);
                 }
                 // An earlier command has left it.
-                self.objects.delete(&job, &DeleteParams::background()).await?;
+                self.objects
+                    .delete(&job, &DeleteParams::background())
+                    .await?;
             }
             None if has_waited => return Ok(JobState::Failed(format!("Job {name} was deleted"))),
             None => {}
@@ -92,13 +107,22 @@ impl<'a, B: Backend> ScratchJob<'a, B> {
         let mut spec = validate(cluster)?;
         spec.image = self.args.image.clone().unwrap_or(spec.image);
         let backup = spec.backup.as_ref();
-        let backup = backup.ok_or_else(|| StepError::refused("spec.backup is invalid".to_owned()))?;
+        let backup =
+            backup.ok_or_else(|| StepError::refused("spec.backup is invalid".to_owned()))?;
         let platform = Platform::read(&self.objects, &cluster.name_any()).await?;
-        let job = platform.job(|image| recovery_job(&spec, backup, &self.args.gtid.to_string(), image));
-        self.objects.create::<Job>(&json!(job), &post_params()).await?;
+        let job =
+            platform.job(|image| recovery_job(&spec, backup, &self.args.gtid.to_string(), image));
+        self.objects
+            .create::<Job>(&json!(job), &post_params())
+            .await?;
         // The operator keeps such a PVC only if the StorageClass retains volumes.
         let reused = format!("{POD_LABEL}={}", spec.name);
-        if self.objects.list::<PersistentVolumeClaim>(&reused).await.is_ok_and(|it| !it.is_empty()) {
+        if self
+            .objects
+            .list::<PersistentVolumeClaim>(&reused)
+            .await
+            .is_ok_and(|it| !it.is_empty())
+        {
             self.primary.show(&format!(
                 "The StorageClass retains volumes. After the recovery, delete the released \
                  PersistentVolume whose claim begins with {}, and its disk.",
@@ -123,13 +147,23 @@ impl<'a, B: Backend> ScratchJob<'a, B> {
 
     pub(super) async fn read(&self, pod: &str, file: &str) -> io::Result<Vec<u8>> {
         let namespace = &self.primary.invocation.namespace;
-        let container = ContainerRef { namespace, pod, name: CONTAINER };
+        let container = ContainerRef {
+            namespace,
+            pod,
+            name: CONTAINER,
+        };
         let command = [layout::AGENT_BIN, "backup", "recovered", file];
         let mut content = Vec::new();
-        let exec = self.primary.backend.exec(container, &command, ExecInput::Closed, &mut content);
+        let exec = self
+            .primary
+            .backend
+            .exec(container, &command, ExecInput::Closed, &mut content);
         let ended = exec.await.map_err(io::Error::other)?;
         if ended.code != 0 {
-            return Err(io::Error::other(format!("failed to read from Pod {pod}: {}", ended.stderr)));
+            return Err(io::Error::other(format!(
+                "failed to read from Pod {pod}: {}",
+                ended.stderr
+            )));
         }
         Ok(content)
     }
@@ -145,7 +179,9 @@ impl<'a, B: Backend> ScratchJob<'a, B> {
             }
         };
         if let Err(StepError::Transient(error) | StepError::Final(error)) = deleted.await {
-            self.primary.show(&format!("The scratch volume stays until its Job expires: {error}"));
+            self.primary.show(&format!(
+                "The scratch volume stays until its Job expires: {error}"
+            ));
         }
     }
 }

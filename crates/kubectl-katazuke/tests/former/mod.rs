@@ -102,6 +102,7 @@ async fn no_flag_deletes_backups_that_are_in_use() {
 #[tokio::test]
 async fn the_history_of_a_replaced_cluster_needs_its_own_flag() {
     for fields in [
+        "spec: {}",
         "metadata: {annotations: {mysql.katazuke.dev/replaced: 'older,old'}}",
         "status: {restore: {predecessor: db/shop/old, phase: Succeeded}}",
         "status: {backup: {unrestoredPredecessor: db/shop/old}}",

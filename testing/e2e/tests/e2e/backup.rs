@@ -99,7 +99,7 @@ pub(crate) fn archiver_status(cluster: &ClusterFixture) -> Value {
 }
 
 /// Waits until the archiver reports that the archive ends with exactly these transactions.
-fn wait_until_archived(cluster: &ClusterFixture, gtids: &str) {
+pub(crate) fn wait_until_archived(cluster: &ClusterFixture, gtids: &str) {
     cluster.poll_until(&format!("{gtids} to be archived"), || {
         archiver_status(cluster)["archived"] == gtids
     });
@@ -122,11 +122,15 @@ fn restores_a_dropped_table() {
     let command = found.lines().last().unwrap();
     guide.run(&format!("{command} --without-backups --no-wait"));
     let restored = ClusterFixture::sibling(&source, "shop-before");
+    let recover = found.lines().find(|it| it.contains("katazuke recover"));
+    println!("{}", guide.run(&format!("{} --apply", recover.unwrap())));
     wait_until_restored(&restored);
-    assert_eq!(
-        restored.app_sql("SELECT id FROM orders ORDER BY id"),
-        "1\n2\n3"
-    );
+    for cluster in [&source, &restored] {
+        assert_eq!(
+            cluster.app_sql("SELECT id FROM orders ORDER BY id"),
+            "1\n2\n3"
+        );
+    }
     let only_data =
         "persistentvolumeclaim/data-shop-0-0\npersistentvolumeclaim/data-shop-before-0-0";
     source.poll_until("Jobs and scratch volumes to be deleted", || {

@@ -44,6 +44,7 @@ mod proxy;
 mod readme_install;
 mod real_clients;
 mod real_game_days;
+mod recover;
 mod replace;
 mod rollout;
 mod rotation;

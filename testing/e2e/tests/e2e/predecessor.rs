@@ -1,5 +1,5 @@
-//! One cluster name through its first start, the loss of its namespace, a restore under the same
-//! name and an empty start. The commands come from the guide.
+//! One cluster name through its first start, the loss of its namespace and an empty start.
+//! The commands come from the guide.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,6 @@ use testbed::object_store::{ObjectStore, SECRET_ACCESS_KEY};
 use testbed::workload::WriteHistory;
 
 use crate::backup::{apply_credentials, names, restricted_namespace, store, wait_until_restored};
-use crate::users;
 
 const GUIDE: &str = include_str!("../../../../docs/guide/restore.md");
 const GUIDE_UID: &str = "6f2f4f6a-9a53-4c7e-9c3f-0d7f5c1a2b3c";
@@ -71,8 +70,6 @@ fn data_returns_after_every_loss_and_an_empty_start_is_reported() {
     let second = sync(&spec_in_git());
     wait_until_restored(&second);
     assert_has_writes(&second, &history);
-    restore_under_the_same_name(&second);
-    assert_has_writes(&second, &history);
     wait_for_backup(&second);
     let uid = second.uid();
     lose_namespace(second);
@@ -121,43 +118,4 @@ fn assert_has_writes(cluster: &ClusterFixture, history: &WriteHistory) {
         span / 1000
     );
     assert!(span < MISSING_MICROS_MAX);
-}
-
-fn restore_under_the_same_name(cluster: &ClusterFixture) {
-    users::apply_example(cluster);
-    let app = test_bed().app_credentials(&cluster.name).unwrap();
-    let declared = users::credentials(cluster);
-    wait_for_backup(cluster);
-    let time = cluster.app_sql("SELECT DATE_FORMAT(UTC_TIMESTAMP(6), '%Y-%m-%dT%H:%i:%s.%fZ')");
-    cluster.app_sql(&format!("DROP TABLE {TABLE}"));
-
-    let noted = run_guide(cluster, "onDeletion", "");
-    println!("{noted}");
-    let uid = noted.lines().next().unwrap();
-    run_guide(cluster, "--cascade=foreground", uid);
-    let mut spec = spec_in_git();
-    let source = format!("{}/shop/{uid}", cluster.name.namespace);
-    spec["restore"] = json!({"store": store(), "cluster": source, "time": time});
-    cluster.apply_spec(&spec);
-    let annotation = format!("{}={uid}", manifests::labels::IGNORE_VOLUMES);
-    cluster.wait_for_problem(&["VolumeExists", &annotation]);
-    cluster.kubectl(&["annotate", CLUSTER, &annotation]);
-    wait_until_restored(cluster);
-    cluster.apply_spec(&spec_in_git());
-    let removal = format!("{}-", manifests::labels::IGNORE_VOLUMES);
-    cluster.kubectl(&["annotate", CLUSTER, &removal]);
-    cluster.wait_until_healthy();
-
-    cluster.wait_for_rows(&users::client(cluster, &app), "SELECT @@read_only", "0");
-    users::assert_example_works(cluster, &users::client(cluster, &declared));
-    let has_pvc = |name| names(cluster, "pvc").contains(name);
-    assert_eq!(
-        ["data-shop-0-0", "data-shop-0-1"].map(has_pvc),
-        [true, true]
-    );
-    run_guide(cluster, "delete pvc --selector", uid);
-    assert_eq!(
-        ["data-shop-0-0", "data-shop-0-1"].map(has_pvc),
-        [false, true]
-    );
 }

@@ -14,14 +14,30 @@ const CONTENTS: &str = "SELECT id, CAST(f AS DOUBLE), j, JSON_TYPE(j->'$.price')
      SELECT * FROM billing.items";
 
 /// Writes a kubeconfig that acts as a user with these Roles of the guide, and returns its path.
-pub(crate) fn on_call_kubeconfig(cluster: &ClusterFixture, guide: &Guide, roles: &[&str]) -> String {
+pub(crate) fn on_call_kubeconfig(
+    cluster: &ClusterFixture,
+    guide: &Guide,
+    roles: &[&str],
+) -> String {
     let namespace = &cluster.name.namespace;
-    for block in GUIDE.split("```yaml\n").filter(|it| it.contains("\nkind: Role\n")) {
+    for block in GUIDE
+        .split("```yaml\n")
+        .filter(|it| it.contains("\nkind: Role\n"))
+    {
         let role = block.split_once("```").unwrap().0;
-        test_bed().apply_text(&role.replace("namespace: db", &format!("namespace: {namespace}"))).unwrap();
+        test_bed()
+            .apply_text(&role.replace("namespace: db", &format!("namespace: {namespace}")))
+            .unwrap();
     }
     for role in roles {
-        cluster.kubectl(&["create", "rolebinding", role, "--role", role, "--user=on-call"]);
+        cluster.kubectl(&[
+            "create",
+            "rolebinding",
+            role,
+            "--role",
+            role,
+            "--user=on-call",
+        ]);
     }
     let write = "kubectl config view --flatten | sed 's/^  user:$/&\\n    as: on-call/' > on-call
          grep -q 'as: on-call' on-call; realpath on-call";
@@ -48,21 +64,35 @@ fn continues_after_a_full_quota_interruptions_a_failover_and_a_rebuild() {
     let guide = Guide::new(GUIDE, &cluster);
     let kubeconfig = on_call_kubeconfig(&cluster, &guide, &["mysql-recover"]);
     let found = guide.run_block("backup search shop");
-    let gtid = found.split_whitespace().skip_while(|it| *it != "--gtid").nth(1).unwrap();
+    let gtid = found
+        .split_whitespace()
+        .skip_while(|it| *it != "--gtid")
+        .nth(1)
+        .unwrap();
     let command = || {
         let mut command = cluster.plugin_command("recover");
-        command.args(["--gtid", gtid, "--apply"]).env("KUBECONFIG", &kubeconfig);
+        command
+            .args(["--gtid", gtid, "--apply"])
+            .env("KUBECONFIG", &kubeconfig);
         command
     };
     let start_until = |words: &str| {
         let mut child = command().stderr(Stdio::piped()).spawn().unwrap();
-        let lines = BufReader::new(child.stderr.as_mut().unwrap()).lines().map(Result::unwrap);
-        assert!(lines.inspect(|it| println!("{it}")).any(|it| it.contains(words)));
+        let lines = BufReader::new(child.stderr.as_mut().unwrap())
+            .lines()
+            .map(Result::unwrap);
+        assert!(
+            lines
+                .inspect(|it| println!("{it}"))
+                .any(|it| it.contains(words))
+        );
         child
     };
 
     cluster.kubectl(&["create", "quota", "full", "--hard=count/jobs.batch=0"]);
-    cluster.poll_until("the quota", || !cluster.field("quota/full", "/status/used").is_null());
+    cluster.poll_until("the quota", || {
+        !cluster.field("quota/full", "/status/used").is_null()
+    });
     let refusal = String::from_utf8(command().output().unwrap().stderr).unwrap();
     assert!(refusal.contains("exceeded quota: full"), "{refusal}");
     cluster.kubectl(&["delete", "quota", "full"]);
@@ -76,17 +106,26 @@ fn continues_after_a_full_quota_interruptions_a_failover_and_a_rebuild() {
     let mut child = start_until("Putting back");
     cluster.fail_over();
     assert_eq!(child.wait().unwrap().code(), Some(7));
-    assert_eq!(cluster.app_sql("SELECT COUNT(f), COUNT(*) FROM orders"), "149\t150");
+    assert_eq!(
+        cluster.app_sql("SELECT COUNT(f), COUNT(*) FROM orders"),
+        "149\t150"
+    );
 
     cluster.wait_until_healthy();
-    let rebuild = cluster.plugin_command("rebuild").args([&former, "--yes"]).status();
+    let rebuild = cluster
+        .plugin_command("rebuild")
+        .args([&former, "--yes"])
+        .status();
     assert!(rebuild.unwrap().success());
     cluster.app_sql("DELETE FROM orders WHERE id=7");
     let result = Guide::new(&GUIDE.replace(GUIDE_GTID, gtid), &cluster).run_block("--apply");
     println!("{result}");
     assert_eq!(cluster.admin_sql(CONTENTS), expected);
     guide.run(result.lines().last().unwrap());
-    assert_eq!(cluster.admin_sql("SHOW DATABASES LIKE 'katazuke\\_rec%'"), "");
+    assert_eq!(
+        cluster.admin_sql("SHOW DATABASES LIKE 'katazuke\\_rec%'"),
+        ""
+    );
     cluster.poll_until("the Job and its volume to be deleted", || {
         !names(&cluster, "jobs,pods,pvc").contains("recover")
     });

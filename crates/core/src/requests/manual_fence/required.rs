@@ -15,7 +15,7 @@ pub(super) fn is_still_required(observed: &Observed, ordinal: Ordinal) -> bool {
     if needed == 0 || observed.is_surplus(ordinal) {
         return false;
     }
-    // A cluster that has never reached its initial k does not accept writes yet.
+    // A cluster that has never reached its initial k needs every replica to get there.
     let is_new = observed.record.k == 0 && observed.record.epoch <= Epoch(1);
     // With this few instances, the fence cannot have taken effect.
     let is_needed_always = observed.instances.len() < needed + 2;

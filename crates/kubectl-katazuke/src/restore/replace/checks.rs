@@ -1,21 +1,21 @@
 //! Finds what would make the swap fail or lose data, while a refusal still costs nothing.
 
 use api::MySQLCluster;
-use k8s_openapi::api::apps::v1::Deployment;
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, PodSpec};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Patch, PostParams};
 use manifests::labels::{CLUSTER_UID, GENERATION, KEPT_SINCE, ORDINAL, ROLE};
 use manifests::names;
-use manifests::replacement::{SUPPORTS_REPLACE, replaced_uids};
+use manifests::replacement::replaced_uids;
 use serde_json::json;
 
-use super::objects::{LiveCluster, StepError, label, numeric_label};
 use super::record::Record;
 use super::{Replacement, swap};
 use crate::backend::Backend;
 use crate::backup::backup_spec;
+use crate::job::Platform;
 use crate::kubernetes::{patch_params, post_params};
+use crate::objects::{LiveCluster, StepError, label, numeric_label};
 use crate::status::find_condition;
 
 impl<B: Backend> Replacement<'_, B> {
@@ -38,25 +38,12 @@ impl<B: Backend> Replacement<'_, B> {
         }
         if self.request.is_restore() {
             backup_spec(cluster)?;
-            self.archiver_pod().await?;
+            Platform::read(&self.objects, name).await?;
         }
         let impact = format!("This was a dry run, and {name} is unchanged");
         self.rehearse(old)
             .await
             .map_err(|it| it.with_impact(&impact))
-    }
-
-    /// The archiver's Pod template, which has the operator's image and platform settings.
-    pub(super) async fn archiver_pod(&self) -> Result<PodSpec, StepError> {
-        let name = names::archiver(&self.args.name);
-        let archiver = self.objects.get::<Deployment>(&name).await?;
-        let current = archiver.filter(|it| it.annotations().contains_key(SUPPORTS_REPLACE));
-        current.and_then(|it| it.spec?.template.spec).ok_or_else(|| {
-            StepError::refused(format!(
-                "Deployment {name} is missing or was written by an operator without support for \
-                 --replace; upgrade the operator, or restore under another name"
-            ))
-        })
     }
 
     /// Sends the requests of the swap as dry runs, which RBAC and admission judge like real ones.
@@ -145,7 +132,7 @@ pub(super) fn start_problem(cluster: &MySQLCluster) -> Option<String> {
 }
 
 /// A new cluster has no previous image or settings to fall back on.
-fn unaccepted_spec(cluster: &MySQLCluster) -> Option<String> {
+pub(super) fn unaccepted_spec(cluster: &MySQLCluster) -> Option<String> {
     let observed = cluster
         .status
         .as_ref()

@@ -8,7 +8,6 @@
 //! therefore continues after an interruption at any point.
 
 mod checks;
-mod objects;
 mod preview;
 mod record;
 mod request;
@@ -25,9 +24,10 @@ use crate::backend::Backend;
 use crate::cli::RestoreArgs;
 use crate::command::{Invocation, print_json};
 use crate::exit::ExitStatus;
+use crate::job::JobWatch;
+use crate::objects::{LiveCluster, Objects, StepError};
 use crate::progress::{Operation, follow_with, print_progress};
 use crate::text::printable;
-use objects::{LiveCluster, Objects, StepError};
 use record::Record;
 pub(super) use request::Request;
 
@@ -51,8 +51,7 @@ struct Replacement<'a, B> {
     objects: Objects,
     /// The UID of the cluster whose replacement was confirmed in this run.
     confirmed_uid: Option<String>,
-    /// The number of passes that found the restore Job not running.
-    idle_passes: u32,
+    job_watch: JobWatch,
 }
 
 pub(super) async fn run(
@@ -70,7 +69,7 @@ pub(super) async fn run(
         request,
         objects: Objects::new(backend.client(), &invocation.namespace),
         confirmed_uid: None,
-        idle_passes: 0,
+        job_watch: JobWatch::default(),
     };
     let successor = replacement.run_passes().await?;
     replacement.print_way_back(&successor).await?;
@@ -144,7 +143,7 @@ impl<B: Backend> Replacement<'_, B> {
                 next.map_err(|error| {
                     error.with_impact(&format!(
                     "The replacement is unfinished, so {name} is stopped or runs without failover. \
-                     Correct the cause, and run the same command again"
+                     Do not cancel it now. Correct the cause, and run the same command again"
                 ))
                 })
             }

@@ -9,10 +9,10 @@ use manifests::labels::FENCED;
 use wire::layout::AGENT_BIN;
 
 use super::Replacement;
-use super::checks::adoption_problem;
-use super::objects::StepError;
+use super::checks::{adoption_problem, unaccepted_spec};
 use super::record::{Record, Restored};
 use crate::backend::{Backend, ExecInput, within};
+use crate::objects::StepError;
 use crate::rolled_back::mysqld_container;
 use crate::status::find_condition;
 
@@ -75,6 +75,28 @@ impl<B: Backend> Replacement<'_, B> {
              instances stop. That includes changes to accounts. Clients are disconnected until \
              the new cluster has started."
         ));
+        lines.extend(unaccepted_spec(old).map(|it| format!("Warning: {it}")));
+        if record.restored.is_some() && old.spec.replicas > 1 {
+            lines.push(
+                "Unless spec.durability.whenShort is Continue, writes and the proxy then wait until \
+                 a replica has got a new volume and has been cloned, which can take hours."
+                    .to_owned(),
+            );
+        }
+        let encryption = old
+            .status
+            .as_ref()
+            .and_then(|it| it.backup.as_ref()?.encryption.as_ref());
+        if let Some(keys) = encryption
+            .map(|it| &it.needed_keys)
+            .filter(|it| it.len() > 1)
+        {
+            lines.push(format!(
+                "Keep these encryption keys for the earlier backups, although the new cluster's \
+                 status omits them: {}.",
+                keys.join(", ")
+            ));
+        }
         if find_condition(old, ARCHIVING).is_none_or(|it| it.status != "True") {
             lines.push(format!("Warning: {name} is not archiving, so its last transactions remain only on its PVCs."));
         }

@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use wire::backup::RestoreSummary;
 
 use super::Request;
-use super::objects::{Objects, StepError};
 use crate::kubernetes::post_params;
+use crate::objects::{Objects, StepError};
 
 const KEY: &str = "replacement.json";
 

@@ -5,32 +5,28 @@
 
 use api::MySQLCluster;
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelectorRequirement;
 use kube::api::{Patch, PatchParams};
 use kube::{Resource, ResourceExt};
-use manifests::backup::{CONTAINER, restore_job};
+use manifests::backup::restore_job;
 use manifests::labels::{CLUSTER_UID, GENERATION, KEPT_SINCE};
 use manifests::quantity::to_nano_units;
 use manifests::{FieldManager, InstanceGeneration, ValidatedCluster, names};
 use serde_json::json;
-use wire::backup::{JobProgress, JobResult, PATH_STATUS};
-use wire::layout::PROBE_PORT;
 
-use super::objects::{Kind, StepError, is_owned_by, label, numeric_label};
 use super::record::{self, Record, Restored};
 use super::{Next, Replacement};
 use crate::PluginError;
 use crate::backend::Backend;
+use crate::job::{JobState, Platform, describe_progress, validate};
 use crate::kubernetes::post_params;
+use crate::objects::{Kind, StepError, is_owned_by, label, numeric_label};
 use crate::restore::target::with_source;
 
 /// A rebuild advances a generation by one, also after the user has gone back to the old PVCs.
 const GENERATION_GAP: u32 = 1000;
-/// About one minute, for a Job whose Pod a quota or policy rejects.
-const PASSES_WITHOUT_POD_MAX: u32 = 30;
-/// About ten minutes, for scheduling, volumes and images.
-const PASSES_BEFORE_START_MAX: u32 = 300;
 
 pub(super) fn free_generation(pvcs: &[PersistentVolumeClaim]) -> u32 {
     let generations = pvcs.iter().filter_map(|it| numeric_label(it, GENERATION));
@@ -165,124 +161,65 @@ impl<B: Backend> Replacement<'_, B> {
     }
 
     async fn build_job(&self, record: &Record, old: &MySQLCluster) -> Result<Job, StepError> {
-        let archiver = self.archiver_pod().await?;
-        let agent_image = archiver.containers.iter().find(|it| it.name == CONTAINER);
-        let agent_image = agent_image
-            .and_then(|it| it.image.as_deref())
-            .unwrap_or_default();
+        let platform = Platform::read(&self.objects, &self.args.name).await?;
         let request = &self.request;
         let restore = with_source(request.target.clone(), old, request.source_uid.as_deref())?;
         let mut spec = validate(old)?;
         spec.image = record.image.clone();
         spec.accepts_inexact_restore = self.args.accept_inexact;
-        let mut job = restore_job(&spec, &restore, record.generation, 1, agent_image);
+        let mut job =
+            platform.job(|image| restore_job(&spec, &restore, record.generation, 1, image));
         job.metadata.name = Some(record::name(&spec.name));
         set_owner(&mut job, record);
         if let Some(pod) = job.spec.as_mut().and_then(|it| it.template.spec.as_mut()) {
-            pod.security_context = archiver.security_context;
-            let affinity = pod.affinity.get_or_insert_default();
-            affinity.node_affinity = archiver.affinity.and_then(|it| it.node_affinity);
-            // The running instances may occupy every node that these rules allow.
-            affinity.pod_anti_affinity = None;
+            // The running instances may occupy every node that these rules allow. The rules about
+            // other Pods stay, or the volume could bind where the first instance may not run.
+            let rules = pod
+                .affinity
+                .as_mut()
+                .and_then(|it| it.pod_anti_affinity.as_mut());
+            let terms = rules.and_then(|it| {
+                it.required_during_scheduling_ignored_during_execution
+                    .as_mut()
+            });
+            for selector in terms
+                .into_iter()
+                .flatten()
+                .filter_map(|it| it.label_selector.as_mut())
+            {
+                selector
+                    .match_expressions
+                    .get_or_insert_default()
+                    .push(LabelSelectorRequirement {
+                        key: CLUSTER_UID.to_owned(),
+                        operator: "NotIn".to_owned(),
+                        values: Some(vec![record.old_uid.clone()]),
+                    });
+            }
             pod.topology_spread_constraints = None;
         }
         Ok(job)
     }
 
     async fn follow_job(&mut self, record: &mut Record, job: &Job) -> Result<Next, StepError> {
-        let name = job.name_any();
-        let pods = self.objects.pods_of(&record.old_uid).await?;
-        let pod = pods.iter().find(|pod| is_owned_by(*pod, job));
-        // The Pod's phase is ignored, because an injected sidecar may keep running.
-        let state = pod.and_then(|pod| {
-            let mut containers = pod.status.as_ref()?.container_statuses.iter().flatten();
-            containers.find(|it| it.name == CONTAINER)?.state.clone()
-        });
-        let state = state.unwrap_or_default();
-        if let Some(ended) = state.terminated {
-            let output = ended.message.unwrap_or_default();
-            let cause = match serde_json::from_str(&output) {
-                Ok(JobResult::Restored(summary)) => {
-                    let pvc = names::pvc(&self.args.name, 0, record.generation);
-                    let pvc: Option<PersistentVolumeClaim> = self.get_staged(record, &pvc).await?;
-                    let pvc_uid = pvc.and_then(|it| it.uid());
-                    record.restored = Some(Restored { pvc_uid, summary });
-                    record.save(&self.objects).await?;
-                    return Ok(Next::Continue);
-                }
-                Ok(JobResult::Failed(problem)) => {
-                    format!("{}: {}", problem.reason, problem.message)
-                }
-                Ok(_) | Err(_) => format!(
-                    "exit code {} ({}): {}",
-                    ended.exit_code,
-                    ended.reason.unwrap_or_default(),
-                    output.lines().last().unwrap_or_default()
-                ),
-            };
-            return Err(PluginError::failed(format!("the restore failed with {cause}")).into());
-        }
-        if let (Some(pod), Some(_)) = (pod, state.running) {
-            return Ok(Next::Wait(self.describe_progress(pod).await));
-        }
-        self.idle_passes += 1;
-        let warning = self
-            .last_warning(pod.map_or(job.uid(), ResourceExt::uid))
-            .await;
-        let warning = warning.map(|it| format!(": {it}")).unwrap_or_default();
-        if self.idle_passes > pod.map_or(PASSES_WITHOUT_POD_MAX, |_| PASSES_BEFORE_START_MAX) {
-            return Err(
-                PluginError::failed(format!("Job {name} has no running Pod{warning}")).into(),
-            );
-        }
-        // Each rejection names another Pod, so it would be printed again and again.
-        let warning = pod.map_or("", |_| warning.trim_end_matches('.'));
-        Ok(Next::Wait(format!(
-            "Waiting for the Pod of Job {name}{warning}."
-        )))
-    }
-
-    async fn describe_progress(&self, pod: &Pod) -> String {
-        let name = pod.name_any();
-        let body = self
-            .backend
-            .http_get(self.invocation.object_ref(&name), PROBE_PORT, PATH_STATUS)
-            .await;
-        match body.ok().and_then(|it| serde_json::from_str(&it).ok()) {
-            Some(JobProgress {
-                stage,
-                percent: Some(percent),
-            }) => format!("Restoring ({stage}, {}%).", percent / 10 * 10),
-            Some(JobProgress {
-                stage,
-                percent: None,
-            }) => format!("Restoring ({stage})."),
-            None => "Restoring.".to_owned(),
+        match self
+            .job_watch
+            .poll(self.backend, &self.objects, job)
+            .await?
+        {
+            JobState::Waiting(message) => Ok(Next::Wait(message)),
+            JobState::Running(_, progress) => Ok(Next::Wait(describe_progress(progress))),
+            JobState::Failed(cause) => Err(PluginError::failed(cause).into()),
+            JobState::Succeeded(summary) => {
+                let pvc = names::pvc(&self.args.name, 0, record.generation);
+                let pvc: Option<PersistentVolumeClaim> = self.get_staged(record, &pvc).await?;
+                let pvc_uid = pvc.and_then(|it| it.uid());
+                record.restored = Some(Restored { pvc_uid, summary });
+                record.save(&self.objects).await?;
+                Ok(Next::Continue)
+            }
         }
     }
-
-    async fn last_warning(&self, uid: Option<String>) -> Option<String> {
-        let events = self
-            .backend
-            .list_events(self.invocation.object_ref(&self.args.name));
-        let warning = events.await.ok()?.into_iter().rfind(|event| {
-            event.type_.as_deref() == Some("Warning")
-                && event.regarding.as_ref().is_some_and(|it| it.uid == uid)
-        });
-        warning?.note
-    }
-}
-
-/// Omits the status, in which an earlier automatic restore would keep scheduled events enabled.
-fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, StepError> {
-    let cluster = MySQLCluster {
-        status: None,
-        ..cluster.clone()
-    };
-    manifests::validate(&cluster).map_err(|errors| {
-        let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
-        StepError::refused(format!("the spec is invalid: {}", errors.join("; ")))
-    })
 }
 
 fn build_pvc(spec: &ValidatedCluster, ordinal: u32, generation: u32) -> PersistentVolumeClaim {

@@ -16,12 +16,12 @@ use manifests::replacement::{REPLACE_REQUEST, REPLACED, RESTORED_VOLUME, replace
 use serde_json::{Value, json};
 use wire::backup::IGNORE_BACKUPS;
 
-use super::objects::{LiveCluster, StepError, convert, is_owned_by, label};
 use super::record::{self, Record};
 use super::{Next, Replacement, checks};
 use crate::adopt::has_record;
 use crate::backend::Backend;
 use crate::kubernetes::{FIELD_MANAGER, post_params};
+use crate::objects::{LiveCluster, StepError, convert, is_owned_by, label};
 
 impl<B: Backend> Replacement<'_, B> {
     /// The last step before which the replacement can be cancelled.
@@ -63,7 +63,7 @@ impl<B: Backend> Replacement<'_, B> {
             resource_version: cluster.resource_version(),
         });
         self.objects.delete(cluster, &params).await?;
-        self.print("Replacing the cluster. If this command is interrupted, run it again.")
+        self.print("Replacing the cluster. If this command is interrupted, run it again; do not cancel it.")
             .await?;
         Ok(Next::Continue)
     }

@@ -16,19 +16,19 @@ use crate::PluginError;
 use crate::backend::NamespacedName;
 use crate::kubernetes::{api_error, patch_params};
 
-pub(super) enum StepError {
+pub(crate) enum StepError {
     /// The API server is unavailable, or an object has changed since it was read.
     Transient(PluginError),
     Final(PluginError),
 }
 
 impl StepError {
-    pub(super) fn refused(message: String) -> Self {
+    pub(crate) fn refused(message: String) -> Self {
         Self::Final(PluginError::refused(message))
     }
 
     /// Adds the state in which a final error leaves the cluster.
-    pub(super) fn with_impact(self, impact: &str) -> Self {
+    pub(crate) fn with_impact(self, impact: &str) -> Self {
         let Self::Final(error) = self else {
             return self;
         };
@@ -43,29 +43,29 @@ impl From<PluginError> for StepError {
     }
 }
 
-pub(super) struct LiveCluster {
+pub(crate) struct LiveCluster {
     pub cluster: MySQLCluster,
     /// The spec as stored, including any fields that are newer than this plugin.
     pub stored_spec: Value,
 }
 
-pub(super) trait Kind: Resource<DynamicType = ()> + DeserializeOwned {}
+pub(crate) trait Kind: Resource<DynamicType = ()> + DeserializeOwned {}
 impl<K: Resource<DynamicType = ()> + DeserializeOwned> Kind for K {}
 
-pub(super) struct Objects {
+pub(crate) struct Objects {
     client: Client,
     namespace: String,
 }
 
 impl Objects {
-    pub(super) fn new(client: Client, namespace: &str) -> Self {
+    pub(crate) fn new(client: Client, namespace: &str) -> Self {
         Self {
             client,
             namespace: namespace.to_owned(),
         }
     }
 
-    pub(super) async fn cluster(&self, name: &str) -> Result<Option<LiveCluster>, StepError> {
+    pub(crate) async fn cluster(&self, name: &str) -> Result<Option<LiveCluster>, StepError> {
         let Some(stored) = self.get_stored::<MySQLCluster>(name).await? else {
             return Ok(None);
         };
@@ -76,18 +76,18 @@ impl Objects {
     }
 
     /// The instance PVCs of all clusters that have had this name.
-    pub(super) async fn cluster_pvcs(
+    pub(crate) async fn cluster_pvcs(
         &self,
         name: &str,
     ) -> Result<Vec<PersistentVolumeClaim>, StepError> {
         self.list(&format!("{CLUSTER}={name}")).await
     }
 
-    pub(super) async fn pods_of(&self, cluster_uid: &str) -> Result<Vec<Pod>, StepError> {
+    pub(crate) async fn pods_of(&self, cluster_uid: &str) -> Result<Vec<Pod>, StepError> {
         self.list(&format!("{CLUSTER_UID}={cluster_uid}")).await
     }
 
-    pub(super) async fn get<K: Kind>(&self, name: &str) -> Result<Option<K>, StepError> {
+    pub(crate) async fn get<K: Kind>(&self, name: &str) -> Result<Option<K>, StepError> {
         self.get_stored::<K>(name)
             .await?
             .as_ref()
@@ -100,7 +100,7 @@ impl Objects {
         read.map_err(|error| self.error::<K>("get", name, &error))
     }
 
-    pub(super) async fn list<K: Kind>(&self, selector: &str) -> Result<Vec<K>, StepError> {
+    pub(crate) async fn list<K: Kind>(&self, selector: &str) -> Result<Vec<K>, StepError> {
         let listed = self
             .api::<K>()
             .list(&ListParams::default().labels(selector))
@@ -110,7 +110,7 @@ impl Objects {
     }
 
     /// An existing object is not an error: admission has passed, and the next pass reads the object.
-    pub(super) async fn create<K: Kind>(
+    pub(crate) async fn create<K: Kind>(
         &self,
         object: &Value,
         params: &PostParams,
@@ -123,12 +123,12 @@ impl Objects {
         }
     }
 
-    pub(super) async fn merge<K: Kind>(&self, name: &str, patch: Value) -> Result<(), StepError> {
+    pub(crate) async fn merge<K: Kind>(&self, name: &str, patch: Value) -> Result<(), StepError> {
         self.patch::<K>(name, &patch_params(), &Patch::Merge(patch))
             .await
     }
 
-    pub(super) async fn patch<K: Kind>(
+    pub(crate) async fn patch<K: Kind>(
         &self,
         name: &str,
         params: &PatchParams,
@@ -141,7 +141,7 @@ impl Objects {
     }
 
     /// Deletes the object with its UID as a precondition, unless it is already terminating.
-    pub(super) async fn delete<K: Kind>(
+    pub(crate) async fn delete<K: Kind>(
         &self,
         object: &K,
         params: &DeleteParams,
@@ -162,7 +162,7 @@ impl Objects {
         }
     }
 
-    pub(super) async fn delete_all<K: Kind>(
+    pub(crate) async fn delete_all<K: Kind>(
         &self,
         selector: &str,
         params: &DeleteParams,
@@ -192,21 +192,21 @@ impl Objects {
     }
 }
 
-pub(super) fn convert<T: DeserializeOwned>(object: &impl Serialize) -> Result<T, StepError> {
+pub(crate) fn convert<T: DeserializeOwned>(object: &impl Serialize) -> Result<T, StepError> {
     serde_json::from_value(json!(object)).map_err(|error| {
         PluginError::failed(format!("failed to parse a Kubernetes object: {error}")).into()
     })
 }
 
-pub(super) fn is_owned_by(object: &impl ResourceExt, owner: &impl ResourceExt) -> bool {
+pub(crate) fn is_owned_by(object: &impl ResourceExt, owner: &impl ResourceExt) -> bool {
     let mut owners = object.owner_references().iter();
     owners.any(|it| Some(&it.uid) == owner.meta().uid.as_ref())
 }
 
-pub(super) fn label<'a>(object: &'a impl ResourceExt, key: &str) -> Option<&'a str> {
+pub(crate) fn label<'a>(object: &'a impl ResourceExt, key: &str) -> Option<&'a str> {
     object.labels().get(key).map(String::as_str)
 }
 
-pub(super) fn numeric_label(object: &impl ResourceExt, key: &str) -> Option<u32> {
+pub(crate) fn numeric_label(object: &impl ResourceExt, key: &str) -> Option<u32> {
     label(object, key)?.parse().ok()
 }
