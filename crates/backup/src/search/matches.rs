@@ -256,10 +256,14 @@ mod tests {
     use super::*;
     use crate::restore::plan::tests::{at, set};
 
-    /// Transaction 1 is in the backup, and a forced failover lost transaction 2.
     fn search_for_deletions() -> Matches {
+        search_with("--limit=5")
+    }
+
+    /// Transaction 1 is in the backup, and a forced failover lost transaction 2.
+    fn search_with(flag: &str) -> Matches {
         let flags = Filter::augment_args(Command::new("search"));
-        let flags = flags.get_matches_from(["search", "--kind=delete", "--limit=5"]);
+        let flags = flags.get_matches_from(["search", "--kind=delete", flag]);
         let filter = Filter::from_arg_matches(&flags).unwrap();
         let mut matches = Matches::new(&filter, &(at(0)..=at(99_999)), set("a:2"));
         matches.begin_segment(vec![set("a:1")]);
@@ -306,6 +310,15 @@ mod tests {
         });
         let expected = [["a:3", "a:3"], ["a:10", "a:10-16:18-19"], ["a:20", "a:20"]];
         assert_eq!(groups(&matches.finish()), expected.map(|it| it.map(set)));
+    }
+
+    #[test]
+    fn a_last_batch_below_the_minimum_is_reported() {
+        let mut matches = search_with("--min-rows=100");
+        matches.examine(&deletion(3, 100, 500));
+        matches.examine(&deletion(4, 101, 50));
+        let text = matches.finish().to_text();
+        assert!(text.contains("leaves out of the groups: 1."), "{text}");
     }
 
     #[test]

@@ -14,11 +14,7 @@ const CONTENTS: &str = "SELECT id, CAST(f AS DOUBLE), j, JSON_TYPE(j->'$.price')
      SELECT * FROM billing.items";
 
 /// Writes a kubeconfig that acts as a user with these Roles of the guide, and returns its path.
-pub(crate) fn on_call_kubeconfig(
-    cluster: &ClusterFixture,
-    guide: &Guide,
-    roles: &[&str],
-) -> String {
+fn on_call_kubeconfig(cluster: &ClusterFixture, guide: &Guide, roles: &[&str]) -> String {
     let namespace = &cluster.name.namespace;
     for block in GUIDE
         .split("```yaml\n")
