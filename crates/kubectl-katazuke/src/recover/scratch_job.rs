@@ -52,7 +52,7 @@ impl<'a, B: Backend> ScratchJob<'a, B> {
                     return Ok(pod);
                 }
                 Ok(JobState::Running(_, progress)) => {
-                    self.primary.show(&describe_progress(progress))
+                    self.primary.show(&describe_progress(progress));
                 }
                 Ok(JobState::Waiting(message)) => self.primary.show(&message),
                 Ok(JobState::Succeeded(_)) => {

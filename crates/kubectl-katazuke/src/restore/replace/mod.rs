@@ -26,7 +26,7 @@ use crate::command::{Invocation, print_json};
 use crate::exit::ExitStatus;
 use crate::job::JobWatch;
 use crate::objects::{LiveCluster, Objects, StepError};
-use crate::progress::{Operation, follow_with, print_progress};
+use crate::progress::{Operation, Progress, follow_with, print_progress};
 use crate::text::printable;
 use record::Record;
 pub(super) use request::Request;
@@ -80,7 +80,23 @@ pub(super) async fn run(
         return Ok(ExitStatus::Success);
     }
     let read = async || backend.get_cluster(invocation.object_ref(&args.name)).await;
-    let progress = |current: &MySQLCluster| crate::adopt::progress(&successor, current);
+    let progress = |current: &MySQLCluster| {
+        // The status describes this step as the initialization of an empty volume.
+        if current
+            .status
+            .as_ref()
+            .and_then(|it| it.situation.as_deref())
+            == Some("Bootstrapping")
+        {
+            return Progress::Running(format!(
+                "The instances are starting on the restored data. For details, run: kubectl \
+                 katazuke status {} {}",
+                args.name,
+                invocation.target_options()
+            ));
+        }
+        crate::adopt::progress(&successor, current)
+    };
     follow_with(invocation, backend, out, &*successor, progress, read).await
 }
 
