@@ -46,7 +46,7 @@ impl Render for OpeningReason {
         let k = observed.record.k;
         match self {
             Self::SemiSyncPending { desired, connected } => format!(
-                "The primary {primary} {activity} once semi-sync is enabled, which requires \
+                "The primary {primary} {activity} once semi-sync is enabled, which needs \
                  {} ({connected} connected).",
                 semi_sync_replicas(desired)
             ),
