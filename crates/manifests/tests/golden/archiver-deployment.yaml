@@ -1,6 +1,8 @@
 apiVersion: apps/v1
 kind: Deployment
 metadata:
+  annotations:
+    mysql.katazuke.dev/supports-replace: 'true'
   labels:
     app.kubernetes.io/component: archiver
     app.kubernetes.io/instance: shop
