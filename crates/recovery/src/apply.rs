@@ -47,6 +47,9 @@ fn judge(table: &Table, signature: Option<&str>, triggers: u32) -> Verdict {
 impl<P: Primary> Recovery<'_, P> {
     /// Leaves each row of an accepted table in the state `restored` or `conflict`.
     pub async fn apply(&self, damage: &Damage) -> io::Result<()> {
+        for table in &damage.tables {
+            self.require_unedited(table).await?;
+        }
         let mut open = Vec::new();
         for table in &damage.tables {
             // A table that has been restored and is missing again was dropped on purpose.
@@ -177,15 +180,27 @@ impl<P: Primary> Recovery<'_, P> {
         let assignments = join(table.written_columns(), ", ", |it| {
             format!("l.{0}=s.{0}", it.name)
         });
+        let is_live =
+            format!("{saved_hash}<=>(SELECT {live_hash} FROM {live} AS l WHERE {same_key})");
+        // An older version may replace only a newer one that this recovery has written.
+        let (mut mark_found, mut is_next) = (String::new(), String::new());
+        if table.has_versions {
+            mark_found =
+                format!("UPDATE {saved} AS s SET katazuke_found={is_live} WHERE {is_open};");
+            is_next = format!(
+                " AND (SELECT 1 FROM {saved} AS n WHERE {} AND n.katazuke_row>s.katazuke_row \
+                 AND (n.katazuke_found OR n.katazuke_state<>'restored') LIMIT 1) IS NULL",
+                table.same_key("n", "s")
+            );
+        }
         format!(
-            "BEGIN;
+            "BEGIN; {mark_found}
              UPDATE IGNORE {saved} AS s STRAIGHT_JOIN {live} AS l ON {same_key} AND {is_open} \
                AND s.katazuke_damage IS NOT NULL AND s.katazuke_damage={live_hash}{has_parents} \
-               SET {assignments};
+               {is_next} SET {assignments};
              INSERT IGNORE INTO {live} ({columns}) SELECT {columns} FROM {saved} AS s \
-               WHERE {is_open} AND s.katazuke_damage IS NULL{has_parents};
-             UPDATE {saved} AS s SET katazuke_state=IF({saved_hash}=\
-               (SELECT {live_hash} FROM {live} AS l WHERE {same_key}), 'restored', 'conflict') \
+               WHERE {is_open} AND s.katazuke_damage IS NULL{has_parents}{is_next};
+             UPDATE {saved} AS s SET katazuke_state=IF({is_live}, 'restored', 'conflict') \
                WHERE {is_open};
              COMMIT;\n"
         )

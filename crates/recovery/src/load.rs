@@ -67,14 +67,11 @@ impl<P: Primary> Recovery<'_, P> {
             left -= part.bytes;
         }
         // A forced failover can have lost a part after its check.
-        let mut expected = vec![0; damage.tables.len()];
-        for rows in export.parts.iter().flat_map(|it| &it.rows) {
-            expected[rows.table] += rows.count;
-        }
+        let expected = damage.tables.iter().map(|it| it.rows.to_string());
         let count =
             |it: &Table| format!("SELECT COUNT(*) FROM {};\n", self.qualified(&it.saved_as));
         let counts = self.run(join(&damage.tables, "", count)).await?;
-        if !counts.into_iter().eq(expected.iter().map(u64::to_string)) {
+        if !counts.into_iter().eq(expected) {
             return Err(io::Error::other(
                 "the primary has lost some of the copied rows",
             ));
@@ -116,30 +113,49 @@ impl<P: Primary> Recovery<'_, P> {
     /// The queries that verify a part, and their expected results.
     fn check(&self, damage: &Damage, part: &Part) -> (String, Vec<String>) {
         let checks = part.rows.iter().map(|rows| {
-            let table = &damage.tables[rows.table];
-            let query = format!(
-                "SELECT COUNT(*), SUM({} ^ CAST(IFNULL(katazuke_damage, 0) AS UNSIGNED)) \
-                 FROM {} AS s WHERE {};\n",
-                table.hash("s"),
-                self.qualified(&table.saved_as),
-                in_batches(&rows.batches)
-            );
+            let query = self.checksum_query(&damage.tables[rows.table], &in_batches(&rows.batches));
             (query, format!("{}\t{}", rows.count, rows.checksum))
         });
         checks.unzip()
     }
+
+    /// A saved parent that was edited or deleted would no longer hold back its children.
+    pub(crate) async fn require_unedited(&self, table: &Table) -> io::Result<()> {
+        let found = self.run(self.checksum_query(table, "TRUE")).await?;
+        if found == [format!("{}\t{}", table.rows, table.checksum)] {
+            return Ok(());
+        }
+        Err(io::Error::other(format!(
+            "the saved rows in {} have been changed, so no more rows are put back. Undo that \
+             change, or drop the database {} to save them again",
+            self.qualified(&table.saved_as),
+            self.database
+        )))
+    }
+
+    fn checksum_query(&self, table: &Table, condition: &str) -> String {
+        format!(
+            "SELECT COUNT(*), IFNULL(SUM({} ^ CAST(IFNULL(katazuke_damage, 0) AS UNSIGNED)), 0) \
+             FROM {} AS s WHERE {condition};\n",
+            table.hash("s"),
+            self.qualified(&table.saved_as)
+        )
+    }
 }
 
 /// `katazuke_damage` is the hash of the row that the transaction left, or `NULL` if it left none.
+/// `katazuke_found` marks a version that someone else had already put back.
 /// `SELECT *` returns only the table's own columns.
 fn saved_columns(damage: &Damage, table: &Table) -> String {
     let references = damage.tables.iter().flat_map(|it| &it.foreign_keys);
     let indexes: BTreeSet<String> = references
         .filter(|it| table.is_parent_of(it))
         .map(|it| join(&it.columns, ", ", |[_, referenced]| referenced.clone()))
+        .chain(table.has_versions.then(|| table.key_parts.join(", ")))
         .collect();
     format!(
         "{}, katazuke_row BIGINT INVISIBLE PRIMARY KEY, katazuke_damage BIGINT UNSIGNED INVISIBLE, \
+         katazuke_found BOOL NOT NULL DEFAULT 0 INVISIBLE, \
          katazuke_state ENUM('saved', 'restored', 'conflict') NOT NULL DEFAULT 'saved' INVISIBLE{}",
         table.column_definitions(),
         join(indexes, "", |it| format!(", KEY ({it})"))

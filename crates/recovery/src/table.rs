@@ -95,11 +95,18 @@ pub struct Table {
     pub columns: Vec<Column>,
     /// The quoted columns of the primary key, or of the unique key that takes its place.
     pub key: Vec<String>,
+    /// The same with their prefix lengths.
+    pub key_parts: Vec<String>,
     pub foreign_keys: Vec<ForeignKey>,
     pub has_triggers: bool,
     /// The table in the recovery database.
     pub saved_as: String,
     pub batches: u64,
+    /// The count and the checksum of all its [`crate::Rows`].
+    pub rows: u64,
+    pub checksum: u128,
+    /// It was damaged more than once, so a key may have several saved versions.
+    pub has_versions: bool,
     /// The size of the rows as SQL text.
     pub bytes: u64,
     /// Some rows that count as deleted may only have got another key.

@@ -106,6 +106,9 @@ impl Writer {
             encoder.select_list(),
             table.hash("t")
         );
+        for saved in &mut self.export.damage.tables {
+            saved.has_versions |= saved.name == table.name && !saved.key.is_empty();
+        }
         let (mut missing, mut result) = (0, Ok(()));
         let add = |row: Row| {
             let number = |from_end: usize| row.get_opt::<u64, _>(row.len() - from_end)?.ok();
@@ -165,6 +168,8 @@ impl Writer {
         self.script.append(&mut self.values);
         self.script.extend_from_slice(b"; COMMIT;\n");
         table.batches += 1;
+        table.rows += batch.count;
+        table.checksum += batch.checksum;
         if let Some(rows) = self.part.rows.iter_mut().find(|it| it.table == batch.table) {
             rows.batches.end = table.batches;
             rows.count += batch.count;

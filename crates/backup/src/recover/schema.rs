@@ -18,8 +18,6 @@ pub(super) struct Cascade {
 pub(super) struct Schema {
     pub(super) table: Table,
     pub(super) keys: TableKeys,
-    /// The key's columns with their prefix lengths.
-    pub(super) key_parts: Vec<String>,
     /// The foreign keys that refer to this table.
     pub(super) cascades: Vec<Cascade>,
     pub(super) create: Vec<String>,
@@ -97,19 +95,17 @@ impl Schema {
                 .collect::<Option<Vec<_>>>()
                 .filter(|it| it.len() == key_columns.len())
         });
-        let mut key_parts = Vec::new();
         for ((name, position, key_type), length) in key.unwrap_or_default() {
             if keys.prefix.len() == keys.positions.len() && length.is_empty() {
                 keys.prefix.extend(key_type);
             }
             keys.positions.push(*position);
-            key_parts.push(quote::identifier(name) + length);
+            table.key_parts.push(quote::identifier(name) + length);
             table.key.push(quote::identifier(name));
         }
         Ok(Some(Self {
             table,
             keys,
-            key_parts,
             cascades: read_cascades(server, name).await?,
             create: definition.statements,
         }))

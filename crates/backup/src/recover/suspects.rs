@@ -128,8 +128,8 @@ impl Suspects {
         }
         let copy = format!("{DATABASE}.t{}", self.tables.len());
         let mut columns = schema.table.column_definitions();
-        if !schema.key_parts.is_empty() {
-            columns.extend([", UNIQUE (", &schema.key_parts.join(", "), ")"]);
+        if !schema.table.key_parts.is_empty() {
+            columns.extend([", UNIQUE (", &schema.table.key_parts.join(", "), ")"]);
         }
         for statement in [
             format!("CREATE DATABASE IF NOT EXISTS {DATABASE}"),

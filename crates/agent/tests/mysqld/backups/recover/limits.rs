@@ -124,15 +124,6 @@ async fn each_table_is_exact_or_refused_with_its_reason() {
     );
     assert_like_twin(client, "*", &["keyless"]).await;
 
-    // A copy that differs from the Job's rows is not accepted.
-    run(
-        client,
-        "DELETE FROM r.katazuke_recovery; UPDATE r.emptied SET v='odd' WHERE id=9",
-    )
-    .await;
-    let error = backups.save_rows(&primary, "r").await.unwrap_err();
-    assert_contains(&error.to_string(), &["`emptied` differ"]);
-
     let cycle = "ALTER TABLE other.z ADD FOREIGN KEY (id) REFERENCES a (id)";
     run(client, cycle).await;
     let gtids = mistake(client, "DROP TABLE other.a, other.z").await;
@@ -141,4 +132,29 @@ async fn each_table_is_exact_or_refused_with_its_reason() {
     backups.save_rows(&primary, "cycle").await.unwrap();
     let report = apply(&primary, "cycle").await.unwrap();
     assert_eq!(summary(&report), ["other.a 1/0/1", "other.z 1/0/1"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn changes_by_hand_are_kept_in_the_table_and_refused_in_the_saved_rows() {
+    let (cluster, backups, archiver) = archive(Cluster::start_writable(1).await).await;
+    backups.create(&cluster, &[0], &["--name=base"]).await;
+    let client = &mut admin(&cluster, 0).await;
+    let schema = "CREATE TABLE shop.t (id TEXT, v INT, PRIMARY KEY (id(9)));
+        INSERT INTO shop.t VALUES ('a', 1), ('b', 1)";
+    run(client, schema).await;
+    let gtids = mistake(client, "UPDATE t SET v=2; TRUNCATE t").await;
+    run(client, "INSERT INTO t VALUES ('b', 2)").await;
+    archiver.wait_for_round().await;
+    let primary = AdminClient::new(&cluster.instances[0]);
+    backups.find_damage(primary.instance, &gtids).await.unwrap();
+    backups.save_rows(&primary, "r").await.unwrap();
+    assert_eq!(summary(&apply(&primary, "r").await.unwrap()), ["t 2/2/3 b"]);
+    assert_eq!(rows(client, "TABLE t").await, [["'a'", "1"], ["'b'", "2"]]);
+
+    run(client, "UPDATE r.t SET id='c' WHERE id='b'").await;
+    let error = apply(&primary, "r").await.unwrap_err();
+    assert_contains(&error.to_string(), &["`r`.`t` have been changed"]);
+    run(client, "DELETE FROM r.katazuke_recovery").await;
+    let error = backups.save_rows(&primary, "r").await.unwrap_err();
+    assert_contains(&error.to_string(), &["`t` differ"]);
 }
