@@ -114,7 +114,7 @@ fn encrypted_sizes(backups: &Backups, directory: &str) -> BTreeSet<usize> {
 async fn recover_by_recipe(backups: &Backups, keys: &Path, backup: &str) -> Vec<(u64, String)> {
     let recovery = Recovery::download(backups);
     recovery.extract(keys, backup).unwrap();
-    recovery.replay().unwrap();
+    recovery.replay(backup).unwrap();
     recovery.connect().await.query(CONTENTS).await.unwrap()
 }
 

@@ -58,8 +58,8 @@ impl<'a> Recovery<'a> {
         run_script(self.script(1).env("KEYS", keys).env("BACKUP", backup))
     }
 
-    pub(super) fn replay(&self) -> Result<(), String> {
-        run_script(&mut self.script(2)).map_err(|error| {
+    pub(super) fn replay(&self, backup: &str) -> Result<(), String> {
+        run_script(self.script(2).env("BACKUP", backup)).map_err(|error| {
             let log = fs::read_to_string(self.directory.join("datadir/recovery.err"));
             format!("{error}\n{}", log.unwrap_or_default())
         })
@@ -164,11 +164,38 @@ async fn replays_a_large_statement_a_new_account_and_100_000_segments() {
     let recovery = Recovery::download(&backups);
     recovery.lengthen_archive();
     recovery.extract(Path::new(""), &backup.id).unwrap();
-    recovery.replay().unwrap();
+    recovery.replay(&backup.id).unwrap();
     assert_eq!(contents(recovery.connect().await).await, expected);
 
     let after_gap = r#"{"format":1,"content":{"lastBreak":{"sequence":999999}}}"#;
     fs::write(recovery.segment(999_999), format!("{after_gap}\n")).unwrap();
     let refusal = recovery.extract(Path::new(""), &backup.id).unwrap_err();
     assert_contains(&refusal, &["Choose a later backup"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn names_each_risk_of_wrong_rows_until_it_is_accepted() {
+    let (cluster, backups, archiver) = archive(Cluster::start_writable(1).await).await;
+    let gap = "SET gtid_next='aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa:1'; BEGIN; COMMIT; \
+         SET gtid_next='aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa:3'; BEGIN; COMMIT";
+    run_as_admin(&cluster, 0, gap).await;
+    let backup = backups.create(&cluster, &[0], &["--name=first"]).await;
+    run_as_admin(&cluster, 0, "SET GLOBAL div_precision_increment=9").await;
+    insert(&cluster, 0, 1).await;
+    archiver.stop().await;
+
+    let recovery = Recovery::download(&backups);
+    fs::create_dir(recovery.directory.join("differences")).unwrap();
+    fs::write(recovery.directory.join("differences/d.json"), "").unwrap();
+    recovery.extract(Path::new(""), &backup.id).unwrap();
+    let mut replay = recovery.script(2);
+    let refusal = run_script(replay.env("BACKUP", &backup.id).env("TZ", "JST-9")).unwrap_err();
+    let risks = [
+        "skips a GTID",
+        "div_precision_increment",
+        "differences/d.json",
+        "TZ is not",
+    ];
+    assert_contains(&refusal, &risks);
+    run_script(replay.env("ACCEPT_INEXACT", "1")).unwrap();
 }
