@@ -138,8 +138,14 @@ impl JobWatch {
                 "Job {name} has no running Pod{warning}"
             )));
         }
-        // Each rejection names another Pod, so it would be printed again and again.
-        let warning = pod.map_or("", |_| warning.trim_end_matches('.'));
+        // Each rejection names another Pod, so it would be printed again and again. The scheduler
+        // warns of every scratch volume until its PVC exists.
+        let is_news = pod.is_some() && !warning.contains("ephemeral volume controller");
+        let warning = if is_news {
+            warning.trim_end_matches('.')
+        } else {
+            ""
+        };
         Ok(JobState::Waiting(format!(
             "Waiting for the Pod of Job {name}{warning}."
         )))

@@ -13,8 +13,13 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::PluginError;
-use crate::backend::NamespacedName;
+use crate::backend::{Backend, NamespacedName};
 use crate::kubernetes::{api_error, patch_params};
+use crate::text::printable;
+
+/// Outlasts a restart of the API server.
+const FAILURES_MAX: u32 = 30;
+const FAILURES_UNREPORTED_MAX: u32 = 3;
 
 pub(crate) enum StepError {
     /// The API server is unavailable, or an object has changed since it was read.
@@ -25,6 +30,17 @@ pub(crate) enum StepError {
 impl StepError {
     pub(crate) fn refused(message: String) -> Self {
         Self::Final(PluginError::refused(message))
+    }
+
+    /// Whether to try again after this many failures in a row. A lasting cause is printed once.
+    pub(crate) fn is_retried(&self, failures: u32, backend: &impl Backend) -> bool {
+        let Self::Transient(error) = self else {
+            return false;
+        };
+        if failures == FAILURES_UNREPORTED_MAX {
+            backend.warn(&printable(&format!("Trying again for a minute: {error}")));
+        }
+        failures < FAILURES_MAX
     }
 
     /// Adds the state in which a final error leaves the cluster.

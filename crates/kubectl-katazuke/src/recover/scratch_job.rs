@@ -20,9 +20,6 @@ use crate::kubernetes::post_params;
 use crate::objects::{Objects, StepError, is_owned_by};
 use crate::text::printable;
 
-/// Outlasts a restart of the API server.
-const FAILED_POLLS_MAX: u32 = 30;
-
 pub(super) struct ScratchJob<'a, B> {
     primary: &'a PrimaryPod<'a, B>,
     args: &'a RecoverArgs,
@@ -59,7 +56,7 @@ impl<'a, B: Backend> ScratchJob<'a, B> {
                     return Err(self.fail("the Job's Pod has ended").await);
                 }
                 Ok(JobState::Failed(cause)) => return Err(self.fail(&cause).await),
-                Err(StepError::Transient(_)) if failures < FAILED_POLLS_MAX => {}
+                Err(error) if error.is_retried(failures, self.primary.backend) => {}
                 Err(StepError::Transient(error) | StepError::Final(error)) => return Err(error),
             }
             self.primary.backend.wait_before_poll().await;

@@ -59,7 +59,12 @@ pub(super) fn render(report: &Report, args: &RecoverArgs, client: &str) -> Strin
         ));
     } else {
         lines.push(format!("The verified rows are in the database {database}."));
-        lines.push("To put them back, repeat this command with --apply.".to_owned());
+        lines.push(
+            "To put them back, repeat this command with --apply. That restores each row that is \
+             now as the mistake left it, even if the application has since deleted it again or \
+             written the same values."
+                .to_owned(),
+        );
     }
     lines.push("When you no longer need the recovery database, drop it:".to_owned());
     lines.push(format!(

@@ -238,8 +238,9 @@ pub(super) fn wait_reason(cluster: &MySQLCluster, pods: &[Pod]) -> Option<String
         pod.metadata.deletion_timestamp.is_some()
             || (has("ContainersReady", "True") && has("Ready", "False"))
     })?;
-    Some(format!(
-        "Waiting for Pod {}, which is terminating or on an unreachable node.",
-        stuck.name_any()
-    ))
+    let name = stuck.name_any();
+    Some(match stuck.metadata.deletion_timestamp {
+        Some(_) => format!("Waiting for Pod {name} to terminate."),
+        None => format!("Waiting for Pod {name}, which is on an unreachable node."),
+    })
 }

@@ -31,9 +31,6 @@ use crate::text::printable;
 use record::Record;
 pub(super) use request::Request;
 
-/// How many passes in a row may fail, which outlasts a restart of the API server.
-const FAILED_PASSES_MAX: u32 = 30;
-
 /// What follows a pass.
 enum Next {
     Continue,
@@ -116,7 +113,7 @@ impl<B: Backend> Replacement<'_, B> {
                         last_message = message;
                     }
                 }
-                Err(StepError::Transient(_)) if failures < FAILED_PASSES_MAX => {}
+                Err(error) if error.is_retried(failures, self.backend) => {}
                 Err(StepError::Transient(error)) => {
                     let message = format!("{error}. To continue, run the same command again");
                     return Err(PluginError::failed(printable(&message)));
