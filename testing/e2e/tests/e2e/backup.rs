@@ -64,7 +64,7 @@ pub(crate) fn back_up(cluster: &ClusterFixture, replicas: u32, store: &Value) {
 }
 
 /// Creates the Secret with the first key. Returns the guide and a store that uses the Secret.
-fn create_key(cluster: &ClusterFixture) -> (Guide, Value) {
+pub(crate) fn create_key(cluster: &ClusterFixture) -> (Guide, Value) {
     tools::AGE.install(&Progress::stderr()).unwrap();
     let guide = Guide::new(ENCRYPTION_GUIDE, cluster);
     guide.run_block("age-keygen -o key-1.txt");

@@ -1,20 +1,26 @@
 //! `kubectl katazuke recover`, with only the Role of the guide.
 
 use std::io::{BufRead, BufReader};
-use std::process::Stdio;
+use std::process::{Child, Command, Stdio};
 
-use e2e::{ClusterFixture, Guide, test_bed};
+use e2e::{BackgroundClient, ClusterFixture, Guide, test_bed};
+use serde_json::json;
 use testbed::object_store::ObjectStore;
 
 use crate::backup::{backed_up_cluster, names, wait_until_archived};
+use crate::guarded::webhook::{self, Webhook};
 
 const GUIDE: &str = include_str!("../../../../docs/guide/restore.md");
 const GUIDE_GTID: &str = "3e11fa47-71ca-11e1-9e33-c80aa9429562:23";
 const CONTENTS: &str = "SELECT id, CAST(f AS DOUBLE), j, JSON_TYPE(j->'$.price') FROM app.orders; \
-     SELECT * FROM billing.items";
+     SELECT * FROM orders.items";
 
 /// Writes a kubeconfig that acts as a user with these Roles of the guide, and returns its path.
-fn on_call_kubeconfig(cluster: &ClusterFixture, guide: &Guide, roles: &[&str]) -> String {
+pub(crate) fn on_call_kubeconfig(
+    cluster: &ClusterFixture,
+    guide: &Guide,
+    roles: &[&str],
+) -> String {
     let namespace = &cluster.name.namespace;
     for block in GUIDE
         .split("```yaml\n")
@@ -40,18 +46,42 @@ fn on_call_kubeconfig(cluster: &ClusterFixture, guide: &Guide, roles: &[&str]) -
     guide.run(write).trim().to_owned()
 }
 
+/// Starts a command, and returns when it has printed `words` to standard error.
+pub(crate) fn start_until(mut command: Command, words: &str) -> Child {
+    let mut child = command.stderr(Stdio::piped()).spawn().unwrap();
+    let lines = BufReader::new(child.stderr.as_mut().unwrap()).lines();
+    let mut lines = lines.map(Result::unwrap).inspect(|it| println!("{it}"));
+    assert!(lines.any(|it| it.contains(words)), "{words}");
+    child
+}
+
+pub(crate) fn interrupt(mut child: Child) {
+    child.kill().unwrap();
+    child.wait().unwrap();
+}
+
+/// Makes a replica lag from the next write to `table`, until the result is dropped.
+pub(crate) fn hold_back(cluster: &ClusterFixture, replica: &str, table: &str) -> BackgroundClient {
+    let lock = format!("LOCK TABLES {table} READ; SELECT 'locked';\n");
+    let client = cluster.pod_client(replica);
+    let mut session = BackgroundClient::start(client.mysql().arg("--unbuffered"), &lock);
+    session.wait_for_output("locked");
+    session
+}
+
 #[test]
 fn continues_after_a_full_quota_interruptions_a_failover_and_a_rebuild() {
     let _store = ObjectStore::start(&test_bed().cluster).unwrap();
     let cluster = backed_up_cluster("recover", 3);
-    // The application's account has no access to the second database.
+    // The application's account has no access to the declared database `orders`.
+    crate::users::apply_example(&cluster);
     cluster.admin_sql(
         "CREATE TABLE app.orders (id INT PRIMARY KEY, f FLOAT, j JSON);
          INSERT INTO app.orders WITH RECURSIVE n (i) AS (SELECT 1 UNION SELECT i+1 FROM n
            WHERE i<150) SELECT i, 12345.67, JSON_OBJECT('price', 1.50) FROM n;
-         CREATE DATABASE billing; CREATE TABLE billing.items (id INT PRIMARY KEY,
+         CREATE TABLE orders.items (id INT PRIMARY KEY,
            FOREIGN KEY (id) REFERENCES app.orders (id) ON DELETE CASCADE);
-         INSERT INTO billing.items SELECT id FROM app.orders",
+         INSERT INTO orders.items SELECT id FROM app.orders",
     );
     let expected = cluster.admin_sql(CONTENTS);
     cluster.app_sql("DELETE FROM orders; INSERT INTO orders (id) VALUES (7)");
@@ -72,18 +102,6 @@ fn continues_after_a_full_quota_interruptions_a_failover_and_a_rebuild() {
             .env("KUBECONFIG", &kubeconfig);
         command
     };
-    let start_until = |words: &str| {
-        let mut child = command().stderr(Stdio::piped()).spawn().unwrap();
-        let lines = BufReader::new(child.stderr.as_mut().unwrap())
-            .lines()
-            .map(Result::unwrap);
-        assert!(
-            lines
-                .inspect(|it| println!("{it}"))
-                .any(|it| it.contains(words))
-        );
-        child
-    };
 
     cluster.kubectl(&["create", "quota", "full", "--hard=count/jobs.batch=0"]);
     cluster.poll_until("the quota", || {
@@ -93,13 +111,15 @@ fn continues_after_a_full_quota_interruptions_a_failover_and_a_rebuild() {
     assert!(refusal.contains("exceeded quota: full"), "{refusal}");
     cluster.kubectl(&["delete", "quota", "full"]);
 
+    let webhook = Webhook::down(&cluster, "*", json!({}));
+    interrupt(start_until(command(), webhook::NAME));
+    drop(webhook);
+
     for step in ["scratch storage", "Copying"] {
-        let mut child = start_until(step);
-        child.kill().unwrap();
-        child.wait().unwrap();
+        interrupt(start_until(command(), step));
     }
     let former = cluster.wait_until_healthy().primary().unwrap().to_owned();
-    let mut child = start_until("Putting back");
+    let mut child = start_until(command(), "Putting back");
     cluster.fail_over();
     assert_eq!(child.wait().unwrap().code(), Some(7));
     assert_eq!(
@@ -113,10 +133,21 @@ fn continues_after_a_full_quota_interruptions_a_failover_and_a_rebuild() {
         .args([&former, "--yes"])
         .status();
     assert!(rebuild.unwrap().success());
+    let primary = cluster.wait_until("a primary", |it| it.primary().is_some());
+    let mut pods = ["shop-0", "shop-1", "shop-2"].into_iter();
+    let replica = pods
+        .find(|it| *it != former && Some(*it) != primary.primary())
+        .unwrap();
+    let lag = hold_back(&cluster, replica, "orders");
     cluster.app_sql("DELETE FROM orders WHERE id=7");
     let result = Guide::new(&GUIDE.replace(GUIDE_GTID, gtid), &cluster).run_block("--apply");
     println!("{result}");
     assert_eq!(cluster.admin_sql(CONTENTS), expected);
+    assert_ne!(cluster.admin_sql_on(replica, CONTENTS), expected);
+    drop(lag);
+    cluster.poll_until("the replica", || {
+        cluster.admin_sql_on(replica, CONTENTS) == expected
+    });
     guide.run(result.lines().last().unwrap());
     assert_eq!(
         cluster.admin_sql("SHOW DATABASES LIKE 'katazuke\\_rec%'"),

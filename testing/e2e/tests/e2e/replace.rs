@@ -1,6 +1,6 @@
 //! `restore --replace` and the way back, as an application sees them.
 
-use std::time::Instant;
+use std::{process::Stdio, time::Instant};
 
 use api::BACKED_UP;
 use e2e::{ClusterFixture, Guide, TABLE, test_bed};
@@ -9,6 +9,9 @@ use serde_json::{Value, json};
 use testbed::object_store::{ObjectStore, SECRET_ACCESS_KEY};
 
 use crate::backup::{apply_credentials, archiver_status, names, restricted_namespace, store};
+use crate::backup::{back_up, create_key, wait_until_archived};
+use crate::guarded::webhook::{self, Webhook};
+use crate::recover::{hold_back, interrupt, on_call_kubeconfig, start_until};
 use crate::users;
 
 const CLUSTER: &str = "mysqlcluster/shop";
@@ -74,8 +77,6 @@ fn goes_back_in_time_at_the_same_address_and_returns() {
     let first = cluster.uid();
     let instances = cluster.running_instances();
     let writer = cluster.throttled_writer(1, 50);
-    let refusal = replace(&cluster, "--time 2020-01-01T00:00:00Z --yes", 1);
-    assert!(refusal.contains("TargetUnreachable"));
     let preview = replace(&cluster, &format!("--time {time}"), 3);
     assert!(preview.contains("transactions so far") && preview.contains("nightly"));
     assert_eq!(cluster.running_instances(), instances);
@@ -131,4 +132,95 @@ fn goes_back_in_time_at_the_same_address_and_returns() {
     ));
     crate::backup::wait_until_restored(&copy);
     assert_eq!(copy.app_sql(ORDERS), "0\t3");
+}
+
+/// A wrong time, key or quota, and a failed webhook. None may cost the client a write.
+fn assert_refusals_cost_nothing(cluster: &ClusterFixture, keys: &Guide, flags: &str) {
+    let instances = cluster.running_instances();
+    let writer = cluster.throttled_writer(1, 50);
+    assert!(replace(cluster, "--time 2020-01-01T00:00:00Z --yes", 1).contains("TargetUnreachable"));
+
+    cluster.kubectl(&["create", "quota", "full", "--hard=persistentvolumeclaims=4"]);
+    cluster.kubectl(&["wait", "quota/full", "--for=jsonpath={.status.used}"]);
+    assert!(replace(cluster, flags, 1).contains("exceeded quota: full"));
+    cluster.kubectl(&["delete", "quota", "full"]);
+
+    let webhook = Webhook::down(cluster, "*", json!({}));
+    let command = cluster.plugin_command(&format!("restore --replace {flags}"));
+    interrupt(start_until(command, webhook::NAME));
+    drop(webhook);
+
+    let set_keys = |files: &str| {
+        let encoded = keys.run(&format!("cat {files} | base64 -w0"));
+        let patch = json!({"data": {"identities": encoded}}).to_string();
+        cluster.kubectl(&["patch", "secret/backup-keys", "--patch", &patch]);
+    };
+    keys.run_block("age-keygen -o key-2.txt");
+    set_keys("key-2.txt");
+    assert!(replace(cluster, flags, 1).contains("EncryptionKeyMissing"));
+    set_keys("key-2.txt key-1.txt");
+
+    let history = writer.stop().unwrap();
+    assert_eq!(
+        history.acknowledged_writes().count(),
+        history.attempts.len()
+    );
+    cluster.verify_history(&history);
+    assert_eq!(cluster.running_instances(), instances);
+}
+
+#[test]
+fn continues_after_refusals_interruptions_a_failover_and_a_rebuild() {
+    let _store = ObjectStore::start(&test_bed().cluster).unwrap();
+    let cluster = &restricted_namespace("replace-faults");
+    let (keys, store) = create_key(cluster);
+    back_up(cluster, 3, &store);
+    cluster.app_sql("CREATE TABLE orders (id INT PRIMARY KEY); INSERT INTO orders VALUES (1), (2)");
+    let time = cluster.app_sql("SELECT DATE_FORMAT(UTC_TIMESTAMP(6), '%Y-%m-%dT%H:%i:%s.%fZ')");
+    cluster.app_sql("DELETE FROM orders");
+    wait_until_archived(cluster, &cluster.executed_gtids());
+    let flags = format!("--time {time} --yes");
+    assert_refusals_cost_nothing(cluster, &keys, &flags);
+
+    let kubeconfig = on_call_kubeconfig(cluster, &keys, &["mysql-recover", "mysql-replace"]);
+    let command = |flags: &str| {
+        let mut command = cluster.plugin_command(&format!("restore --replace -o json {flags}"));
+        command.env("KUBECONFIG", &kubeconfig).stdout(Stdio::null());
+        command
+    };
+    interrupt(start_until(command(&flags), "restores onto new PVCs"));
+    let mut unconfirmed = command(&format!("--time {time}")).spawn().unwrap();
+    cluster.fail_over();
+    assert_eq!(unconfirmed.wait().unwrap().code(), Some(3));
+    let answered = keys.run(&format!(
+        "echo yes | script -qc 'kubectl-katazuke restore shop --replace --time {time} -n {}' log",
+        cluster.name.namespace
+    ));
+    assert!(answered.contains("type the name") && answered.contains("shop is unchanged"));
+
+    let is_first = cluster.wait_until_healthy().primary() == Some("shop-1");
+    let _lag = hold_back(
+        cluster,
+        if is_first { "shop-2" } else { "shop-1" },
+        "orders",
+    );
+    cluster.app_sql("INSERT INTO orders VALUES (3)");
+    let rebuild = cluster
+        .plugin_command("rebuild")
+        .args(["shop-0", "--yes"])
+        .status();
+    assert!(rebuild.unwrap().success());
+    cluster.poll_until("the rebuild", || {
+        names(cluster, "pvc")
+            .lines()
+            .any(|it| it.ends_with("data-shop-0-1"))
+    });
+    for step in ["discards", "Waiting for the", "old Pods", "To go back"] {
+        interrupt(start_until(command(&flags), step));
+    }
+    assert!(command(&flags).status().unwrap().success());
+    cluster.wait_until_healthy();
+    cluster.wait_for_rows(&cluster.service_client("primary"), ORDERS, "0\t1,2");
+    cluster.app_sql("INSERT INTO orders VALUES (4)");
+    cluster.wait_for_rows(&cluster.service_client("replica"), ORDERS, "1\t1,2,4");
 }

@@ -3,7 +3,7 @@
 
 mod availability;
 mod full_quota;
-mod webhook;
+pub(crate) mod webhook;
 
 use e2e::{ClusterFixture, Undo, test_bed};
 use nix::sys::signal::Signal;

@@ -4,17 +4,17 @@ use e2e::{ClusterFixture, test_bed};
 use serde_json::{Value, json};
 use testbed::cluster::CLIENT_ADDRESS;
 
-pub(super) const NAME: &str = "validate.policy.example.com";
+pub(crate) const NAME: &str = "validate.policy.example.com";
 const CONFIGURATION: &str = "e2e-policy";
 
 /// The webhook is removed on drop.
-pub(super) struct Webhook {
+pub(crate) struct Webhook {
     _backend: Option<std::net::TcpListener>,
 }
 
 impl Webhook {
     /// Fails open after `seconds`, in the namespaces of the cluster and the operator.
-    pub(super) fn slow(cluster: &ClusterFixture, resource: &str, seconds: u64) -> Self {
+    pub(crate) fn slow(cluster: &ClusterFixture, resource: &str, seconds: u64) -> Self {
         let socket = test_bed().cluster.socket_on_client_host().unwrap();
         socket.bind((CLIENT_ADDRESS, 0).into()).unwrap();
         let backend = test_bed().block_on(async { socket.listen(16)?.into_std() });
@@ -37,7 +37,7 @@ impl Webhook {
     }
 
     /// Fails closed in the cluster's namespace. `settings` has further fields.
-    pub(super) fn down(cluster: &ClusterFixture, resource: &str, mut settings: Value) -> Self {
+    pub(crate) fn down(cluster: &ClusterFixture, resource: &str, mut settings: Value) -> Self {
         let namespace = &cluster.name.namespace;
         settings["failurePolicy"] = json!("Fail");
         settings["clientConfig"] = json!({"service": {"namespace": namespace, "name": "absent"}});
