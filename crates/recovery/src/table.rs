@@ -88,6 +88,7 @@ impl ForeignKey {
 /// A table as it was before the damage.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Table {
     pub name: Name,
     /// The value of [`Name::signature`].
