@@ -60,9 +60,27 @@ pub struct HaRecord {
     /// The primary replicates from spec.source and rejects client writes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub standby: bool,
+    /// The demotions of this cluster, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub demotion: Option<DemotionRecord>,
     /// Instances whose rows differ, and the last few differences that have ended. Oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub differences: Vec<DifferenceRecord>,
+}
+
+/// The demotions of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct DemotionRecord {
+    /// The latest handled request IDs, oldest first. A promotion must name the last.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ids: Vec<String>,
+    /// The standby has not replicated since its demotion.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_peer: bool,
+    /// The server UUIDs of the instances at the last demotion.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub servers: Vec<String>,
 }
 
 /// The primary.

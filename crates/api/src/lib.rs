@@ -63,9 +63,9 @@ pub use game_day_status::{
     RunPhase, Verdict, WriteSeries, WriteStall, WriteStatistics,
 };
 pub use ha::{
-    BootstrapRecord, DifferenceKind, DifferenceRecord, DifferenceState, FormerPrimaryRecord,
-    HaRecord, LoggedCauseRecord, PendingDeletionRecord, PrimaryRecord, SemiSyncReplicaRecord,
-    TransitionKind, TransitionRecord, TransitionStep, VolumeRecord,
+    BootstrapRecord, DemotionRecord, DifferenceKind, DifferenceRecord, DifferenceState,
+    FormerPrimaryRecord, HaRecord, LoggedCauseRecord, PendingDeletionRecord, PrimaryRecord,
+    SemiSyncReplicaRecord, TransitionKind, TransitionRecord, TransitionStep, VolumeRecord,
 };
 pub use maintenance::{MaintenanceStatus, MaintenanceWindow, MaintenanceWork};
 pub use managed_settings::{MANAGED_SETTINGS, ManagedSetting, managed_setting, setting_stem};

@@ -32,10 +32,19 @@ pub struct SourceSpec {
         skip_serializing_if = "Option::is_none"
     )]
     pub max_mib_per_second: Option<i32>,
-    /// Ends replication and enables writes, which cannot be undone. WhenCaughtUp: waits until the source is read-only and all its transactions are applied. Force: does not wait for the source, and permanently loses the transactions not yet received.
+    /// Compresses the replication stream with zstd, which costs CPU time on both servers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub compress: bool,
+    /// Stops the writes, and makes the cluster a standby of the source without a copy. The value is a new request ID of up to 63 letters, digits, dots, hyphens and underscores. Each ID acts once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub demote: Option<String>,
+    /// The ID of the cluster's last demotion. If it has had one, promote has no effect without that ID.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub promote_after: Option<String>,
+    /// Ends replication and enables writes. WhenCaughtUp: waits until the source is read-only and all its transactions are applied. WhenDemoted: also waits until the source is a demoted MySQLCluster, so it can be set in advance. Force: does not wait for the source, and permanently loses the transactions not yet received.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promote: Option<PromotionPolicy>,
-    /// Risks that do not postpone a WhenCaughtUp promotion. IncompleteComparison: objects that were not compared with the source may differ. PossibleWrites: what privileged accounts write to the read-only source after the promotion is permanently lost. The conditions SourceMatches and SourceWritesStopped name the objects and accounts.
+    /// Risks that do not postpone a promotion or demotion. PendingComparison: the comparison has not finished, so rows may differ. IncompleteComparison: objects that were not compared with the source may differ. PossibleWrites: what privileged accounts write to the read-only source after the promotion is permanently lost. The conditions SourceMatches and SourceWritesStopped name the objects and accounts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accept: Vec<PromotionRisk>,
 }
@@ -76,6 +85,8 @@ pub enum SeedPolicy {
 pub enum PromotionPolicy {
     /// Once the source is read-only and all its transactions are applied.
     WhenCaughtUp,
+    /// The same, once the source has been demoted.
+    WhenDemoted,
     /// Regardless of the source.
     Force,
 }
@@ -87,13 +98,15 @@ pub enum PromotionRisk {
     IncompleteComparison,
     /// The source is read-only, but may still accept some writes.
     PossibleWrites,
+    /// The comparison with the source has not finished.
+    PendingComparison,
 }
 
 /// The state of replication from spec.source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SourceStatus {
-    /// Seeding, Waiting (for the primary), Connecting, Following, Unreachable, Stopped, Diverged, CatchingUp, CaughtUp, Promoting or Promoted. status.why has the details.
+    /// Seeding, Waiting (for the primary), Connecting, Following, Unreachable, Stopped, Diverged, CatchingUp, CaughtUp, Promoting, Promoted, DemotionPending, Demoting or Demoted. status.why has the details.
     pub phase: SourcePhase,
     /// Replication lag, rounded down to 0, 10, 20, 40, 80 and so on. The exact value is a metric.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -125,19 +138,39 @@ pub enum SourcePhase {
     Promoting,
     /// The cluster no longer uses the source.
     Promoted,
+    /// The cluster still accepts writes, and checks the source.
+    DemotionPending,
+    /// The demotion is recorded, and writes are being stopped.
+    Demoting,
+    /// The cluster is read-only, and waits for the source to accept writes.
+    Demoted,
 }
 
 pub(crate) const SIZE_LIMITS: &[SizeLimit] = &[
     SizeLimit::Length("spec.source.host", 253),
     SizeLimit::Length("spec.source.secretName", 253),
+    SizeLimit::Length("spec.source.demote", 63),
+    SizeLimit::Length("spec.source.promoteAfter", 63),
     SizeLimit::Items("spec.source.accept", 8),
 ];
 
 /// Whether the operator reports a cluster that has no data yet, and neither restores nor adopts any.
 const HAS_NO_DATA: &str = "has(oldSelf.status) && has(oldSelf.status.situation) && oldSelf.status.situation == 'Bootstrapping' && !(has(oldSelf.status.ha) && has(oldSelf.status.ha.primary)) && !has(oldSelf.status.restore) && !has(oldSelf.spec.restore) && !has(oldSelf.spec.adopt)";
 
-pub(crate) fn rules() -> [CelRule; 8] {
+const IS_STANDBY: &str = "has(oldSelf.status) && has(oldSelf.status.ha) && has(oldSelf.status.ha.standby) && oldSelf.status.ha.standby";
+
+pub(crate) fn rules() -> [CelRule; 10] {
     [
+        rule(
+            "spec.source.demote",
+            "self.matches(r'^[A-Za-z0-9._-]+$')",
+            "must be a request ID of letters, digits, dots, hyphens and underscores",
+        ),
+        rule(
+            "spec.source",
+            "!has(self.demote) || !has(self.promote)",
+            "demote and promote exclude each other; remove the earlier request",
+        ),
         rule(
             "spec.source.host",
             "self.matches(r'^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$')",
@@ -172,14 +205,14 @@ pub(crate) fn rules() -> [CelRule; 8] {
         rule(
             "",
             &format!(
-                "!has(self.spec.source) || has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.ha) && has(oldSelf.status.ha.standby) && oldSelf.status.ha.standby) || ({HAS_NO_DATA})"
+                "!has(self.spec.source) || has(oldSelf.spec.source) || has(self.spec.source.demote) || ({IS_STANDBY}) || ({HAS_NO_DATA})"
             ),
-            "spec.source: can only be added before the cluster has data; create a new MySQLCluster",
+            "spec.source: can only be added before the cluster has data; set spec.source.demote too, or create a new MySQLCluster",
         ),
         rule(
             "",
             &format!(
-                "has(self.spec.source) || !has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.source) && oldSelf.status.source.phase == 'Promoted') || ({HAS_NO_DATA})"
+                "has(self.spec.source) || !has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.source) && oldSelf.status.source.phase in ['Promoted', 'DemotionPending'] && !({IS_STANDBY})) || ({HAS_NO_DATA})"
             ),
             "spec.source: cannot be removed from a standby; first run kubectl katazuke promote, \
              or set spec.source.promote",

@@ -272,6 +272,17 @@ pub struct LoggedCause {
     pub at_seconds: u64,
 }
 
+/// The demotions of the cluster to a standby (sb-5).
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Demotion {
+    /// The latest handled request IDs, oldest first. A promotion must name the last.
+    pub ids: Vec<String>,
+    /// The standby has not replicated since its demotion.
+    pub awaits_peer: bool,
+    /// The instances at the last demotion. The source knows their UUIDs, but does not write under them.
+    pub servers: Vec<Uuid>,
+}
+
 /// The HA record, stored in `status.ha`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
@@ -313,9 +324,9 @@ pub struct Record {
     /// An epoch in which commits may have been confirmed without acknowledgements. Copied from the
     /// primary's agent, which may be lost. It applies only while that epoch is current.
     pub not_strict: Option<Epoch>,
-    /// The primary replicates from an external source and rejects client writes (section 18). Set
-    /// at bootstrap, and cleared for good by the promotion.
+    /// The primary replicates from an external source and rejects client writes (section 18).
     pub standby: bool,
+    pub demotion: Demotion,
     /// The marks, at most one per instance, and the last few that have ended. Oldest first.
     pub differences: Vec<Mark>,
 }

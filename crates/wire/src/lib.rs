@@ -13,6 +13,7 @@ pub mod backup;
 mod command;
 pub mod comparison;
 mod config_validation;
+pub mod demotion;
 mod display;
 pub mod explanation;
 mod fault;

@@ -6,6 +6,7 @@ use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
 
 use crate::command::RecordRevision;
+use crate::demotion::Demotion;
 use crate::state::ReceiverState;
 
 /// The part of the HA record needed for autonomous recovery. Persisted with its version.
@@ -27,6 +28,9 @@ pub struct Topology {
     /// The primary replicates from an external source and rejects client writes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub standby: bool,
+    /// The cluster's demotions.
+    #[serde(default, skip_serializing_if = "Demotion::is_empty")]
+    pub demotion: Demotion,
 }
 
 /// An instance in the HA record, with its agent's address.

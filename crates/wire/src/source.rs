@@ -37,6 +37,9 @@ pub struct SourceConfig {
     /// The most data that the initial copy and a comparison read each second.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mebibytes_per_second: Option<u32>,
+    /// Compresses the replication stream.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub compress: bool,
 }
 
 impl SourceConfig {
@@ -101,6 +104,9 @@ pub struct SourceLink {
     /// `None` from an agent that does not look for them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writers: Option<Writers>,
+    /// The source is a demoted cluster that waits for this one to accept writes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_demoted: bool,
 }
 
 /// Who can write to the source although it is read-only.

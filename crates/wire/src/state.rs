@@ -232,6 +232,9 @@ pub struct ServerState {
     /// `replication` omits the channel from the source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<SourceLink>,
+    /// `None` if the agent does not support demotions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub peer_check: Option<crate::demotion::PeerCheck>,
 }
 
 impl ServerState {

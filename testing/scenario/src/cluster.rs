@@ -54,6 +54,7 @@ pub(crate) fn parse_spec(tokens: &Tokens) -> Result<Spec> {
         keep_archive_seconds: tokens.milliseconds("keep-archive")?.unwrap_or(0) / 1000,
         adopts: tokens.has("adopts"),
         source: crate::source::parse_request(tokens)?,
+        demotion_id: tokens.get("demotion").map(str::to_owned),
         mode,
     })
 }

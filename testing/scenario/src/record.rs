@@ -60,6 +60,7 @@ pub(crate) fn parse_record(tokens: &Tokens) -> Result<Record> {
             .map(expand_uuids)
             .collect(),
         standby: tokens.has("standby"),
+        demotion: crate::source::parse_demotion(tokens)?,
         adopted: tokens
             .get("adopted")
             .map(|text| text.parse().map(Version))

@@ -56,6 +56,7 @@ pub(crate) fn parse_server(
         warmup: tokens.get("warmup").map(parse_warmup).transpose()?,
         unlocked_accounts: parse_unlocked_accounts(tokens)?,
         source: crate::source::parse_link(tokens)?,
+        peer_check: crate::source::parse_peer_check(tokens),
     })
 }
 

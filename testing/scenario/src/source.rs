@@ -4,28 +4,66 @@
 //! its primary. The risks of a promotion are `source-incomplete="…"` and `source-writers="…"` (or
 //! `source-writers-unchecked`), which `source=promote-incomplete-writable` accepts.
 
-use crate::parse_gtids;
 use crate::tokens::{Result, Tokens};
+use crate::{parse_gtids, parse_uuid};
 use katazuke_core::observed::{
-    AcceptedRisks, Comparison, SourceLink, SourceRequest, SourceState, Upstream, Writers,
+    AcceptedRisks, Comparison, PeerCheck, PeerVerdict, SourceLink, SourceRequest, SourceState,
+    Upstream, Writers,
 };
+use katazuke_core::record::Demotion;
 
 pub(crate) fn parse_request(tokens: &Tokens) -> Result<Option<SourceRequest>> {
-    Ok(Some(match tokens.get("source") {
-        None => return Ok(None),
+    let Some(word) = tokens.get("source") else {
+        return Ok(None);
+    };
+    let risks = AcceptedRisks {
+        incomplete_comparison: word.contains("-incomplete"),
+        possible_writes: word.contains("-writable"),
+        pending_comparison: word.contains("-pending"),
+    };
+    Ok(Some(match word.split('-').next() {
         Some("follow") => SourceRequest::Follow,
-        Some(
-            word @ ("promote"
-            | "promote-incomplete"
-            | "promote-writable"
-            | "promote-incomplete-writable"),
-        ) => SourceRequest::Promote(AcceptedRisks {
-            incomplete_comparison: word.contains("incomplete"),
-            possible_writes: word.contains("writable"),
-        }),
+        Some("promote") => SourceRequest::Promote(risks),
+        Some("takeover") => SourceRequest::PromoteWhenDemoted(risks),
+        Some("demote") => SourceRequest::Demote(risks),
         Some("force") => SourceRequest::ForcePromote,
-        Some(other) => return Err(format!("unknown source request `{other}`")),
+        _ => return Err(format!("unknown source request `{word}`")),
     }))
+}
+
+/// `demoted=ID` and `own=UUID`, which can repeat, and `awaits-peer`.
+pub(crate) fn parse_demotion(tokens: &Tokens) -> Result<Demotion> {
+    Ok(Demotion {
+        ids: tokens
+            .all("demoted")
+            .into_iter()
+            .map(str::to_owned)
+            .collect(),
+        awaits_peer: tokens.has("awaits-peer"),
+        servers: tokens
+            .all("own")
+            .into_iter()
+            .map(parse_uuid)
+            .collect::<Result<_>>()?,
+    })
+}
+
+/// `peer=ID/VERDICT`, or `no-demotions` for an older agent.
+pub(crate) fn parse_peer_check(tokens: &Tokens) -> Option<PeerCheck> {
+    let (id, verdict) = tokens
+        .get("peer")
+        .and_then(|it| it.split_once('/'))
+        .unwrap_or_default();
+    let verdict = match verdict {
+        "" => PeerVerdict::Unchecked,
+        "ready" => PeerVerdict::Ready,
+        "comparing" => PeerVerdict::Comparing,
+        "incomplete" => PeerVerdict::Incomplete,
+        "handled" => PeerVerdict::Handled,
+        cause => PeerVerdict::Blocked(cause.to_owned()),
+    };
+    let id = id.to_owned();
+    (!tokens.has("no-demotions")).then_some(PeerCheck { id, verdict })
 }
 
 pub(crate) fn parse_link(tokens: &Tokens) -> Result<Option<SourceLink>> {
@@ -47,6 +85,7 @@ pub(crate) fn parse_link(tokens: &Tokens) -> Result<Option<SourceLink>> {
     Ok(Some(SourceLink {
         state,
         lag_seconds,
+        is_demoted: tokens.has("source-demoted"),
         comparison: text("source-pending")
             .map(Comparison::Pending)
             .or_else(|| text("source-equal").map(Comparison::Equal))

@@ -28,6 +28,7 @@ pub(crate) fn parse_stored_record(tokens: &Tokens, seen_version: Version) -> Res
         watermark: tokens.gtids("watermark")?,
         transition: tokens.get("transition").map(str::to_owned),
         standby: tokens.has("standby"),
+        demotion: crate::source::parse_demotion(&tokens)?,
     };
     let enforce = if tokens.has("fsynced") {
         DurabilityLevel::Fsynced

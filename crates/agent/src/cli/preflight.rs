@@ -170,6 +170,7 @@ impl PreflightOptions {
             (_, None) => appended.to_owned(),
         };
         let config = SourceConfig {
+            compress: false,
             host: self.host.clone(),
             port: self.port,
             user: self.user.clone(),

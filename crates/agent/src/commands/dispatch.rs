@@ -12,13 +12,15 @@ use wire::{
 
 use super::{require_data, require_own_cluster};
 use crate::commands::{
-    access, app_account, catch_up, clone, commit_empty, delete_archive, discard, durability, fence,
-    initialize, promote, replicate, require_stopped, shutdown, truncate_binlog, unblock_applier,
-    variables, warm,
+    access, app_account, catch_up, clone, delete_archive, discard, durability, fence, initialize,
+    promote, replicate, require_stopped, shutdown, truncate_binlog, unblock_applier, variables,
+    warm,
 };
 use crate::error::{CommandError, failed_to};
 use crate::jobs::supervisor;
-use crate::operations::{CommandSession, peer_accounts, replication, require_running};
+use crate::operations::{
+    CommandSession, commit_empty, peer_accounts, replication, require_running,
+};
 use crate::state::Agent;
 use crate::state::mysqld_slot::MysqldSlot;
 use crate::state::published::PublishedState;

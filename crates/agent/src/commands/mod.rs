@@ -7,7 +7,6 @@ pub(crate) mod autonomous;
 pub(crate) mod catch_up;
 pub(crate) mod clone;
 mod clone_gaps;
-pub(crate) mod commit_empty;
 pub(crate) mod delete_archive;
 pub(crate) mod discard;
 pub(crate) mod dispatch;

@@ -2,6 +2,7 @@
 
 pub(crate) mod account_window;
 pub(crate) mod clone;
+pub(crate) mod commit_empty;
 pub(crate) mod datadir;
 pub(crate) mod drift;
 pub(crate) mod loss_detection;

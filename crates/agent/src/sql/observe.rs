@@ -228,6 +228,7 @@ pub(crate) async fn observe(
         app_ready: false,
         donating: false,
         warmup: None,
+        peer_check: None,
         unlocked_peers: poll_start.unlocked_peers,
         source: None,
     };

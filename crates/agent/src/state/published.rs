@@ -119,6 +119,18 @@ impl PublishedState {
         })
     }
 
+    /// The demotions in that record. `servers` also has its current members.
+    pub(crate) fn demotion(&self) -> wire::demotion::Demotion {
+        let demotion = self.read(|state| {
+            let topology = &state.last_topology.as_ref()?.topology;
+            let mut demotion = topology.demotion.clone();
+            let members = topology.ackers.iter().chain(&topology.primary);
+            demotion.servers.extend(members.map(|it| it.uuid));
+            Some(demotion)
+        });
+        demotion.unwrap_or_default()
+    }
+
     pub(crate) fn activate(&self) {
         *lock(&self.active_until) = Instant::now() + ACTIVE_DURATION;
         self.flush_watch_streams();

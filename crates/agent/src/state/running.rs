@@ -99,6 +99,7 @@ pub(crate) struct MysqldRuntimeState {
     pub(crate) is_opening_complete: bool,
     /// Set while it is open as a standby. Changed to or from `None` only with the command session.
     pub(crate) source: Option<SourceLink>,
+    pub(crate) peer_check: wire::demotion::PeerCheck,
     /// The exact lag behind the source.
     pub(crate) source_lag_seconds: Option<u64>,
     /// The source may have changed since the current comparison began.

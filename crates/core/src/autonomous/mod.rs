@@ -20,7 +20,7 @@ use gtid::{GtidSet, Uuid};
 
 use crate::observed::{ClientAccess, ReceiverState};
 use crate::reason::{AutonomousBlocker, PeerDefect, PeerRequirement};
-use crate::record::{Epoch, Member, Ordinal, Record, Version};
+use crate::record::{Demotion, Epoch, Member, Ordinal, Record, Version};
 
 /// The agent acts autonomously after this long without an operator on its watch stream.
 pub const OPERATOR_TIMEOUT_MILLISECONDS: u64 = 10_000;
@@ -45,6 +45,7 @@ pub struct StoredTopology {
     /// The ID of the transition in progress, if any.
     pub transition: Option<String>,
     pub standby: bool,
+    pub demotion: Demotion,
 }
 
 impl StoredTopology {
@@ -63,6 +64,7 @@ impl StoredTopology {
                 .as_ref()
                 .map(|transition| transition.id.clone()),
             standby: record.standby,
+            demotion: record.demotion.clone(),
         }
     }
 }

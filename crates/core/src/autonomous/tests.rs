@@ -21,6 +21,7 @@ fn member(ordinal: u32) -> Member {
 fn stored_topology() -> StoredTopology {
     StoredTopology {
         standby: false,
+        demotion: crate::record::Demotion::default(),
         version: Version(7),
         epoch: Epoch(2),
         instances: 3,

@@ -18,7 +18,7 @@ use crate::replication::primary_health::{PrimaryState, check_failover_possible, 
 use crate::replication::replica_state::ReplicaState;
 use crate::replication::roles::verified_role;
 use crate::replication::semisync::{desired_acks, may_have_enough_ackers, responsive_ackers};
-use crate::replication::{routing, standby, unlogged_gtids};
+use crate::replication::{demotion, routing, standby, unlogged_gtids};
 use crate::requests::manual_fence;
 use crate::situation::degraded_reasons::{lag_reason, replica_problem};
 use crate::situation::{Judgement, Situation};
@@ -174,6 +174,9 @@ fn ready_condition(observed: &Observed, judgement: &Judgement) -> Condition {
     if standby::is_promotion_pending(observed) {
         return condition("Ready", false, "PromotionPending", judgement.why.clone());
     }
+    if demotion::is_pending(observed) || observed.record.demotion.awaits_peer {
+        return condition("Ready", false, "DemotionPending", judgement.why.clone());
+    }
     let is_deferred = observed.deferred != DeferredChanges::default();
     let outdated = outdated || crate::storage::replacement::is_pending(observed);
     if outdated || is_deferred || is_rollout_restart_pending(observed) {
@@ -229,6 +232,9 @@ fn available_condition(observed: &Observed, judgement: &Judgement) -> Condition 
         condition("Available", false, judgement.situation.as_str(), message)
     } else if is_availability_uncertain(observed) {
         unknown_condition("Available", judgement)
+    } else if observed.record.demotion.awaits_peer && !demotion::is_demoting(observed) {
+        // Neither cluster may be accepting writes.
+        condition("Available", false, "Demoted", judgement.why.clone())
     } else if standby::source_link(observed).is_some() {
         let message = StandbyReason::Healthy.render(observed);
         condition("Available", true, "Standby", message)

@@ -14,6 +14,7 @@ mod applier;
 mod autonomous;
 mod cluster;
 mod command;
+mod demotion;
 mod difference;
 mod disruption;
 mod failover;

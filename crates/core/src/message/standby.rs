@@ -81,7 +81,7 @@ impl Render for StandbyReason {
             ),
             Self::PromotionAwaitsReadOnlySource => "The promotion is postponed because the source \
                  can still commit transactions. On the source, run `SET GLOBAL super_read_only=ON`. \
-                 If it is a MySQLCluster, pause it first. On a managed service, set the parameter \
+                 If it is a MySQLCluster, demote it instead. On a managed service, set the parameter \
                  read_only instead."
                 .to_owned(),
             Self::PromotionAwaitsTransactions => {
@@ -94,6 +94,7 @@ impl Render for StandbyReason {
                  Force."
                     .to_owned()
             }
+            Self::Demotion(reason) => reason.render(observed),
             Self::Promoting => format!(
                 "The standby is being promoted. {primary} accepts writes once it has applied the \
                  transactions it received."
@@ -102,7 +103,7 @@ impl Render for StandbyReason {
     }
 }
 
-fn command(observed: &Observed, verb: &str) -> String {
+pub(super) fn command(observed: &Observed, verb: &str) -> String {
     format!(
         "`kubectl katazuke {verb} {} --namespace {}`",
         observed.cluster, observed.namespace

@@ -6,7 +6,9 @@ use super::print_differences::mark_line;
 use crate::action::{Action, AgentCommand};
 use crate::observed::Role;
 use crate::plan::Plan;
-use crate::record::{DurabilityLevel, Member, Record, Transition, TransitionPhase, TransitionType};
+use crate::record::{
+    Demotion, DurabilityLevel, Member, Record, Transition, TransitionPhase, TransitionType,
+};
 
 /// Formats a plan for the named cluster, with one line per action.
 pub fn format_plan(cluster: &str, plan: &Plan) -> String {
@@ -192,6 +194,7 @@ pub(super) fn format_record(record: &Record) -> String {
         tokens.push(format!("consented=\"{handled}\""));
     }
     tokens.extend(record.standby.then(|| "standby".to_owned()));
+    tokens.extend(demotion_tokens(&record.demotion));
     if let Some(version) = record.adopted {
         tokens.push(format!("adopted={version}"));
     }
@@ -261,4 +264,14 @@ pub fn format_gtids(set: &GtidSet) -> String {
         text = text.replace(&server.to_string(), &format_uuid(server));
     }
     text
+}
+
+pub(super) fn demotion_tokens(demotion: &Demotion) -> Vec<String> {
+    let ids = demotion.ids.iter().map(|id| format!("demoted={id}"));
+    let servers = demotion
+        .servers
+        .iter()
+        .map(|it| format!("own={}", format_uuid(*it)));
+    let waits = demotion.awaits_peer.then(|| "awaits-peer".to_owned());
+    ids.chain(waits).chain(servers).collect()
 }

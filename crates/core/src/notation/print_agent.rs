@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use super::print::{format_gtids, format_member, format_uuid};
+use super::print::{demotion_tokens, format_gtids, format_member, format_uuid};
 use super::print_snapshot::LineBuilder;
 use crate::observed::{
-    BinlogCoordinates, BinlogSummary, ClientAccess, Comparison, DataDirState, ReceiverState,
-    RelayLogDurability, Replication, RollbackMethod, Server, SourceLink, SourceState, StoredRecord,
-    Upstream, Warmup, Writers,
+    BinlogCoordinates, BinlogSummary, ClientAccess, Comparison, DataDirState, PeerCheck,
+    PeerVerdict, ReceiverState, RelayLogDurability, Replication, RollbackMethod, Server,
+    SourceLink, SourceState, StoredRecord, Upstream, Warmup, Writers,
 };
 use crate::record::{DurabilityLevel, Ordinal, Version};
 
@@ -58,6 +58,7 @@ pub(super) fn write_server(
     line.flag_if(!server.app_ready, "no-app");
     line.flag_if(server.donating, "donating");
     line.value_if("warmup", server.warmup.map(warmup_keyword));
+    write_peer_check(line, server.peer_check.as_ref());
     if let Some(link) = &server.source {
         write_source_link(line, link);
     }
@@ -179,8 +180,26 @@ pub(super) fn format_stored_record(stored: &StoredRecord) -> Option<String> {
     line.gtids("watermark", &topology.watermark);
     line.value_if("transition", topology.transition.as_ref());
     line.flag_if(topology.standby, "standby");
+    for token in demotion_tokens(&topology.demotion) {
+        line.flag(&token);
+    }
     line.flag_if(*enforce == DurabilityLevel::Fsynced, "fsynced");
     Some(line.to_string())
+}
+
+fn write_peer_check(line: &mut LineBuilder, check: Option<&PeerCheck>) {
+    let Some(PeerCheck { id, verdict }) = check else {
+        return line.flag("no-demotions");
+    };
+    let keyword = match verdict {
+        PeerVerdict::Unchecked => return,
+        PeerVerdict::Ready => "ready",
+        PeerVerdict::Comparing => "comparing",
+        PeerVerdict::Incomplete => "incomplete",
+        PeerVerdict::Handled => "handled",
+        PeerVerdict::Blocked(cause) => cause,
+    };
+    line.quoted("peer", Some(&format!("{id}/{keyword}")));
 }
 
 fn write_source_link(line: &mut LineBuilder, link: &SourceLink) {
@@ -203,6 +222,7 @@ fn write_source_link(line: &mut LineBuilder, link: &SourceLink) {
         Some(Comparison::Different(message)) => line.quoted("source-different", Some(message)),
         None => {}
     }
+    line.flag_if(link.is_demoted, "source-demoted");
     match &link.writers {
         Writers::Possible(message) => line.quoted("source-writers", Some(message)),
         Writers::Unchecked => line.flag_if(true, "source-writers-unchecked"),

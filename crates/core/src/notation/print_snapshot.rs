@@ -178,6 +178,7 @@ fn spec_line(spec: &Spec) -> LineBuilder {
         keep_archive_seconds,
         adopts,
         source,
+        demotion_id,
         mode,
     } = spec;
     let mut line = LineBuilder::default();
@@ -197,6 +198,7 @@ fn spec_line(spec: &Spec) -> LineBuilder {
     }
     line.flag_if(*adopts, "adopts");
     line.value_if("source", source.map(source_keyword));
+    line.quoted("demotion", demotion_id.as_deref());
     match mode {
         OperatingMode::Run => {}
         OperatingMode::Paused => line.value("mode", "paused"),
@@ -206,18 +208,22 @@ fn spec_line(spec: &Spec) -> LineBuilder {
     line
 }
 
-fn source_keyword(request: SourceRequest) -> &'static str {
-    match request {
+fn source_keyword(request: SourceRequest) -> String {
+    let verb = match request {
         SourceRequest::Follow => "follow",
-        SourceRequest::Promote(risks) => match (risks.incomplete_comparison, risks.possible_writes)
-        {
-            (false, false) => "promote",
-            (true, false) => "promote-incomplete",
-            (false, true) => "promote-writable",
-            (true, true) => "promote-incomplete-writable",
-        },
+        SourceRequest::Promote(_) => "promote",
+        SourceRequest::PromoteWhenDemoted(_) => "takeover",
+        SourceRequest::Demote(_) => "demote",
         SourceRequest::ForcePromote => "force",
-    }
+    };
+    let risks = request.accepted();
+    let words = [
+        Some(verb),
+        risks.incomplete_comparison.then_some("-incomplete"),
+        risks.possible_writes.then_some("-writable"),
+        risks.pending_comparison.then_some("-pending"),
+    ];
+    words.into_iter().flatten().collect()
 }
 
 fn adoption_line(facts: AdoptionFacts) -> Option<String> {

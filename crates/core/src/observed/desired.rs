@@ -67,6 +67,8 @@ pub struct Spec {
     pub adopts: bool,
     /// `spec.source`, if set.
     pub source: Option<SourceRequest>,
+    /// The demotion that `source` requests, or that its promotion names.
+    pub demotion_id: Option<String>,
     pub mode: OperatingMode,
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use gtid::{GtidSet, Uuid};
 
-use super::{ReplicationError, SettingDrift, SourceLink};
+use super::{PeerCheck, ReplicationError, SettingDrift, SourceLink};
 use crate::reason::PromotionBlocker;
 use crate::record::{Ordinal, Version};
 
@@ -53,6 +53,8 @@ pub struct Server {
     /// Set on an open standby primary. Its access is `Writes`, but only the source's transactions
     /// are written.
     pub source: Option<SourceLink>,
+    /// `None` if the agent does not support demotions.
+    pub peer_check: Option<PeerCheck>,
 }
 
 /// The progress of loading the primary's working set into the buffer pool.

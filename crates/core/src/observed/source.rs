@@ -11,6 +11,45 @@ pub enum SourceRequest {
     Promote(AcceptedRisks),
     /// Promote regardless of the source.
     ForcePromote,
+    /// Like `Promote`, once the source has been demoted.
+    PromoteWhenDemoted(AcceptedRisks),
+    /// Become a standby of the source.
+    Demote(AcceptedRisks),
+}
+
+impl SourceRequest {
+    pub fn is_promotion(self) -> bool {
+        !matches!(self, Self::Follow | Self::Demote(_))
+    }
+
+    pub(crate) fn accepted(self) -> AcceptedRisks {
+        match self {
+            Self::Promote(risks) | Self::PromoteWhenDemoted(risks) | Self::Demote(risks) => risks,
+            Self::Follow | Self::ForcePromote => AcceptedRisks::default(),
+        }
+    }
+}
+
+/// What a writable primary has found out about its future source, for the demotion `id`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PeerCheck {
+    pub id: String,
+    pub verdict: PeerVerdict,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum PeerVerdict {
+    #[default]
+    Unchecked,
+    /// The peer can take over, or already accepts writes.
+    Ready,
+    /// It can take over, but its comparison has not finished.
+    Comparing,
+    /// It can take over, but its comparison has skipped objects.
+    Incomplete,
+    /// The data shows that the ID has been used.
+    Handled,
+    Blocked(String),
 }
 
 /// What `spec.source.accept` lists.
@@ -18,6 +57,7 @@ pub enum SourceRequest {
 pub struct AcceptedRisks {
     pub incomplete_comparison: bool,
     pub possible_writes: bool,
+    pub pending_comparison: bool,
 }
 
 /// What an open standby primary reports about its source.
@@ -31,6 +71,8 @@ pub struct SourceLink {
     /// Set if the source is read-only, but receives its writes from another server.
     pub upstream: Option<Upstream>,
     pub writers: Writers,
+    /// The source is a demoted cluster that waits for this one to accept writes.
+    pub is_demoted: bool,
 }
 
 /// Who can write to the source although it is read-only.

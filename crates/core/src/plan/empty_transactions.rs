@@ -16,6 +16,8 @@ pub(super) fn plan(
 ) {
     let gtids = next_empty_transactions(observed, server);
     if gtids.is_empty()
+        // The peer may have stopped replicating, and would lack them (sb-5).
+        || observed.record.demotion.awaits_peer
         || server.stalled
         || observed.is_disk_full(primary)
         || responsive_ackers(observed).len() < observed.record.k as usize

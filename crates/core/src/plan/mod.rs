@@ -173,6 +173,8 @@ fn plan_running_primary(observed: &Classified<'_>) -> PlanBuilder {
             .or_else(|| reconfigure::finish(observed))
             .or_else(|| adopt::mark_verified(observed))
             .or_else(|| standby::promote(observed))
+            .or_else(|| standby::demote(observed))
+            .or_else(|| standby::finish_demotion(observed))
             .or_else(|| marking::record_findings(observed))
             .or_else(|| approval::record_approved_trust(observed))
             .or_else(|| switchover::begin(observed))

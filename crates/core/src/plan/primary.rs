@@ -16,8 +16,8 @@ use crate::replication::semisync::{
     active_ackers, attached_ackers, desired_acks, has_received_all, is_any_replica_connecting,
     is_fully_replicated, min_ackers_to_raise_acks,
 };
-use crate::replication::standby;
 use crate::replication::uuid_renewal::{UuidRenewalStep, uuid_renewal_step};
+use crate::replication::{demotion, standby};
 use crate::requests::approval;
 use crate::waits::{REJOIN_DELAY_MILLISECONDS, may_serve_reads_early, should_fall_back_to_async};
 
@@ -261,9 +261,12 @@ pub(super) fn maintain_primary(observed: &Observed) -> PlanBuilder {
     }
     let needs_report =
         super::reconfigure::needs_command(observed) || super::adopt::needs_command(observed);
+    // Stalled commits would block the change to read-only.
+    let changes_access =
+        standby::is_promoting(observed) || (demotion::is_demoting(observed) && !server.stalled);
     // Every command carries the list of unlocked replication accounts (section 14).
     let opens = (server.access != ClientAccess::Writes && may_enable_writes(observed, server))
-        || (standby::is_promoting(observed) && desired == record.k);
+        || (changes_access && desired == record.k);
     // A writable primary with an old version would put a `notStrict` mark on the wrong epoch.
     let behind = observed
         .agent(primary.ordinal)

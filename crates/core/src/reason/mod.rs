@@ -40,7 +40,7 @@ pub use instance::{
 pub use primary::{ContactFailure, PrimaryFailure, PrimaryReason, ResumeBlocker};
 pub use removal::{RemovalReason, RemovalWait, ScaleDownStep};
 pub use rollback::{RollbackBlocker, TruncationBlocker};
-pub use standby::StandbyReason;
+pub use standby::{DemotionReason, StandbyReason};
 pub use storage::{
     PvcDeletionBlocker, PvcReleaseBlocker, PvcRetentionCause, ReplacementBlocker, StorageReason,
     TerminatingPvcStep,

@@ -38,4 +38,21 @@ pub enum StandbyReason {
     PromotionAwaitsTransactions,
     PromotionNeedsForce,
     Promoting,
+    Demotion(DemotionReason),
+}
+
+/// The state of a demotion, or of a promotion that depends on one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DemotionReason {
+    OldAgent(Ordinal),
+    Checking,
+    Blocked(String),
+    PeerComparing,
+    PeerIncomplete,
+    StoppingWrites,
+    AwaitsPeer,
+    PeerLacks(GtidSet),
+    /// The promotion does not name this ID.
+    NotNamed(String),
+    AwaitedOnSource,
 }

@@ -5,6 +5,7 @@ pub(crate) mod binlog_truncation;
 pub(crate) mod classified;
 pub(crate) mod clean_shutdown;
 pub(crate) mod data_loss;
+pub mod demotion;
 pub mod disruption;
 pub(crate) mod durability;
 pub mod election;

@@ -41,6 +41,8 @@ pub struct Sample {
     pub at: Duration,
     /// The standby's `gtid_executed`.
     pub executed: GtidSet,
+    /// The standby's servers. The source knows their UUIDs if the two have changed roles.
+    pub own_servers: Vec<Uuid>,
     /// `None` if the standby has no channel.
     pub channel: Option<Channel>,
     /// The source is read-only and online, with no statement still running. Read before `source`.
@@ -61,7 +63,15 @@ impl Sample {
         let extra = self.executed.subtract(&self.source.logged());
         let retrieved = self.channel.iter().flat_map(|it| it.retrieved.uuids());
         let uuids = self.source.executed.uuids().chain(retrieved);
+        let uuids = uuids.filter(|it| !self.own_servers.contains(it));
         uuids.fold(GtidSet::new(), |all, uuid| all.union(&extra.only(uuid)))
+    }
+
+    /// The transactions that the standby's servers have logged themselves, and that the source lacks.
+    pub fn own_gtids(&self) -> GtidSet {
+        self.executed
+            .subtract(&self.source.logged())
+            .subtract(&self.extra_gtids())
     }
 
     /// A replica is never frozen. Even if it has stopped, its primary can commit.
@@ -84,6 +94,11 @@ impl SourceTracker {
     /// failover, the old primary can look like a frozen source on an existing one.
     pub fn needs_new_connection(&self, connection_age: Duration) -> bool {
         self.frozen.is_some() || connection_age >= ADDRESS_CHECK_INTERVAL
+    }
+
+    /// Whether the last sample showed a read-only primary.
+    pub fn is_source_frozen(&self) -> bool {
+        self.frozen.is_some()
     }
 
     /// Adds a sample and classifies it. `obstacles` explains a channel that was not started.
@@ -136,6 +151,7 @@ mod tests {
         Sample {
             at: Duration::ZERO,
             executed: set(executed),
+            own_servers: Vec::new(),
             channel: Some(Channel {
                 source: Some(source.uuid),
                 is_receiving: true,
@@ -174,6 +190,18 @@ mod tests {
             states,
             [&[Following][..], &waiting, &[CaughtUp, Following]].concat()
         );
+    }
+
+    #[test]
+    fn a_former_primary_may_log_no_ops_under_the_uuid_that_its_source_knows() {
+        let mut demoted = sample("a:1-6,b:1-3", "a:1-5,b:1-3", false);
+        demoted.own_servers = set("a:1").uuids().collect();
+        assert_eq!(
+            classify_each_second(vec![demoted.clone(); 5]),
+            vec![Following; 5]
+        );
+        demoted.executed = set("a:1-6,b:1-4");
+        assert_eq!(demoted.own_gtids(), set("a:6"));
     }
 
     #[test]

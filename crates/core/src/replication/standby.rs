@@ -5,7 +5,8 @@ use gtid::{GtidSet, Uuid};
 use crate::observed::{
     AcceptedRisks, Comparison, Observed, SourceLink, SourceRequest, SourceState, Upstream, Writers,
 };
-use crate::reason::StandbyReason;
+use crate::reason::{DemotionReason, StandbyReason};
+use crate::replication::demotion;
 use crate::waits::{CONTINUE_AFTER_MILLISECONDS, lacks_ackers_for};
 
 /// The source as reported by the primary, while that is open as a standby.
@@ -20,34 +21,49 @@ pub fn is_promoting(observed: &Observed) -> bool {
 
 /// Whether a requested promotion has not finished.
 pub(crate) fn is_promotion_pending(observed: &Observed) -> bool {
-    let is_requested = matches!(
-        observed.spec.source,
-        Some(SourceRequest::Promote(_) | SourceRequest::ForcePromote)
-    );
+    let is_requested = observed
+        .spec
+        .source
+        .is_some_and(SourceRequest::is_promotion);
     (observed.record.standby && is_requested) || is_promoting(observed)
+}
+
+/// The last demotion, unless the spec names it. A promotion may then be older than it (sb-5).
+fn unnamed_demotion(observed: &Observed) -> Option<&String> {
+    let last = observed.record.demotion.ids.last();
+    last.filter(|_| observed.spec.demotion_id.as_ref() != last)
 }
 
 /// Whether the promotion may be recorded now (sb-3). `CaughtUp` covers only committed transactions,
 /// which k members hold, so a later failover keeps them.
 pub(crate) fn may_promote(observed: &Observed) -> bool {
-    let Some(link) = source_link(observed).filter(|_| observed.record.standby) else {
+    if !observed.record.standby || unnamed_demotion(observed).is_some() {
         return false;
+    }
+    let Some(link) = source_link(observed) else {
+        let is_forced = observed.spec.source == Some(SourceRequest::ForcePromote);
+        return is_forced && demotion::is_demoting(observed);
+    };
+    let is_lossless = |accepted| {
+        link.state == SourceState::CaughtUp
+            && has_finished_without_difference(link, accepted)
+            && open_risks(link, accepted).is_empty()
     };
     match observed.spec.source {
-        Some(SourceRequest::Promote(accepted)) => {
-            link.state == SourceState::CaughtUp
-                && has_finished_without_difference(link)
-                && open_risks(link, accepted).is_empty()
+        Some(SourceRequest::Promote(accepted)) => is_lossless(accepted),
+        Some(SourceRequest::PromoteWhenDemoted(accepted)) => {
+            link.is_demoted && is_lossless(accepted)
         }
         Some(SourceRequest::ForcePromote) => true,
-        Some(SourceRequest::Follow) | None => false,
+        Some(SourceRequest::Follow | SourceRequest::Demote(_)) | None => false,
     }
 }
 
 /// What the comparison did not cover is left to [`open_risks`].
-fn has_finished_without_difference(link: &SourceLink) -> bool {
+fn has_finished_without_difference(link: &SourceLink, accepted: AcceptedRisks) -> bool {
     match link.comparison {
-        Some(Comparison::Pending(_) | Comparison::Different(_)) => false,
+        Some(Comparison::Pending(_)) => accepted.pending_comparison,
+        Some(Comparison::Different(_)) => false,
         Some(Comparison::Equal(_) | Comparison::Incomplete(_)) | None => true,
     }
 }
@@ -79,6 +95,7 @@ pub(crate) fn is_from_source(observed: &Observed, uuid: Uuid) -> bool {
         .keys()
         .filter_map(|it| observed.agent(*it));
     observed.record.standby
+        && !observed.record.demotion.servers.contains(&uuid)
         && observed.record.former_primary(uuid).is_none()
         && !agents.any(|agent| agent.uuid() == Some(uuid))
 }
@@ -111,6 +128,16 @@ fn needs_rollback_to_open(observed: &Observed) -> bool {
 
 /// The problem with the source or the state of the promotion, if any.
 pub(crate) fn degraded_reasons(observed: &Observed) -> Option<Vec<StandbyReason>> {
+    let unnamed = unnamed_demotion(observed).filter(|_| is_promotion_pending(observed));
+    let unnamed = unnamed.map(|id| StandbyReason::Demotion(DemotionReason::NotNamed(id.clone())));
+    if let Some(reason) = demotion::reason(observed) {
+        return Some(
+            [StandbyReason::Demotion(reason)]
+                .into_iter()
+                .chain(unnamed)
+                .collect(),
+        );
+    }
     let link = source_link(observed)?;
     if !observed.record.standby {
         return Some(vec![StandbyReason::Promoting]);
@@ -138,7 +165,7 @@ pub(crate) fn degraded_reasons(observed: &Observed) -> Option<Vec<StandbyReason>
         }
         Some(Upstream::Group) | None => None,
     };
-    let promotion = promotion_reason(observed, link);
+    let promotion = unnamed.or_else(|| promotion_reason(observed, link));
     let reasons = [problem, difference, stopped, promotion];
     let reasons: Vec<_> = reasons.into_iter().flatten().collect();
     (!reasons.is_empty()).then_some(reasons)
@@ -150,10 +177,10 @@ fn promotion_reason(observed: &Observed, link: &SourceLink) -> Option<StandbyRea
     if !is_promotion_pending(observed) {
         return None;
     }
-    let risks = match observed.spec.source {
-        Some(SourceRequest::Promote(accepted)) => open_risks(link, accepted),
-        Some(SourceRequest::Follow | SourceRequest::ForcePromote) | None => Vec::new(),
-    };
+    let request = observed.spec.source?;
+    let risks = open_risks(link, request.accepted());
+    let awaits_demotion =
+        matches!(request, SourceRequest::PromoteWhenDemoted(_)) && !link.is_demoted;
     Some(match (&link.state, &link.upstream, &link.comparison) {
         _ if may_promote(observed) => StandbyReason::Promoting,
         (SourceState::Unreachable(_) | SourceState::Stopped(_) | SourceState::Diverged(_), ..) => {
@@ -162,10 +189,11 @@ fn promotion_reason(observed: &Observed, link: &SourceLink) -> Option<StandbyRea
         (_, Some(upstream), _) => StandbyReason::PromotionNeedsOrigin(upstream.clone()),
         // The difference is reported with or without a promotion.
         (.., Some(Comparison::Different(_))) => return None,
-        (.., Some(Comparison::Pending(progress))) => {
+        (.., Some(Comparison::Pending(progress))) if !request.accepted().pending_comparison => {
             StandbyReason::PromotionAwaitsComparison(progress.clone())
         }
         _ if !risks.is_empty() => return risks.into_iter().next(),
+        _ if awaits_demotion => StandbyReason::Demotion(DemotionReason::AwaitedOnSource),
         (SourceState::Following, ..) => StandbyReason::PromotionAwaitsReadOnlySource,
         (SourceState::Connecting | SourceState::CatchingUp | SourceState::CaughtUp, ..) => {
             StandbyReason::PromotionAwaitsTransactions

@@ -6,9 +6,13 @@
 use gtid::GtidSet;
 
 use crate::autonomous::StoredTopology;
-use crate::observed::{Agent, Observed, Seen, StoredRecord, SwitchoverRequest, UnusedPvc, Volume};
+use crate::observed::{
+    Agent, ClientAccess, Observed, Seen, SourceRequest, StoredRecord, SwitchoverRequest, UnusedPvc,
+    Volume,
+};
 use crate::reason::{AdoptionBlocker, RecordSourceGap};
 use crate::record::{DurabilityLevel, Member, Ordinal, Record, Version, VolumeGeneration};
+use crate::replication::demotion;
 use crate::requests::switchover_request;
 
 /// Added to the newest version that any agent has seen. A later version may have been recorded and
@@ -64,7 +68,7 @@ impl ReconstructedRecord {
     pub(crate) fn to_record(&self, observed: &Observed) -> Record {
         let version = Version(self.topology.version.0 + ADOPTION_VERSION_GAP);
         let stale = &observed.record;
-        Record {
+        let record = Record {
             version,
             epoch: self.topology.epoch,
             primary: Some(self.primary.clone()),
@@ -91,7 +95,25 @@ impl ReconstructedRecord {
             not_strict: None,
             differences: Vec::new(),
             standby: self.topology.standby,
+            demotion: self.topology.demotion.clone(),
+        };
+        if self.becomes_standby(observed) {
+            demotion::demoted(observed, record)
+        } else {
+            record
         }
+    }
+
+    /// Whether a new cluster adopts writable data although its spec describes a standby (sb-5). A
+    /// primary that still serves keeps doing so.
+    fn becomes_standby(&self, observed: &Observed) -> bool {
+        let is_requested = observed.spec.source == Some(SourceRequest::Follow)
+            || demotion::new_request(observed, &self.topology.demotion).is_some();
+        let server = observed.server(self.primary.ordinal);
+        is_requested
+            && is_adopting_volumes(observed)
+            && !self.topology.standby
+            && server.is_none_or(|it| it.access != ClientAccess::Writes)
     }
 }
 

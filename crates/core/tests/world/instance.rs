@@ -112,6 +112,7 @@ pub(super) fn start_mysqld(agent: &mut Agent) {
         donating: false,
         warmup: None,
         source: None,
+        peer_check: None,
         unlocked_accounts: None,
     });
 }

@@ -126,6 +126,8 @@ pub enum EventReason {
     DurabilityChanged,
     /// The promotion of a standby was recorded.
     StandbyPromoted,
+    /// The demotion of a cluster to a standby was recorded.
+    ClusterDemoted,
     /// A comparison found that a standby differs from its source.
     SourceDiffers,
     /// The primary serves reads while writes are still disabled.
@@ -251,6 +253,7 @@ impl EventReason {
             | Self::MaintenancePostponed
             | Self::MaintenanceStarted
             | Self::StandbyPromoted
+            | Self::ClusterDemoted
             | Self::ErrantReconciled
             | Self::TailKept
             | Self::TailDropped

@@ -11,8 +11,8 @@ use api::{
     VolumeRecord,
 };
 use katazuke_core::record::{
-    Bootstrap, DurabilityLevel, FormerPrimary, Member, Ordinal, PendingPvcDeletion, Record,
-    Transition, TransitionPhase, TransitionType, VolumeGeneration,
+    Bootstrap, Demotion, DurabilityLevel, FormerPrimary, Member, Ordinal, PendingPvcDeletion,
+    Record, Transition, TransitionPhase, TransitionType, VolumeGeneration,
 };
 use katazuke_core::{Epoch, Version};
 
@@ -58,6 +58,7 @@ pub(crate) fn from_status(stored: Option<&HaRecord>) -> Result<Record, RecordPar
         handled_consents,
         adopted,
         standby,
+        demotion,
         not_strict,
         differences,
     } = stored;
@@ -101,6 +102,7 @@ pub(crate) fn from_status(stored: Option<&HaRecord>) -> Result<Record, RecordPar
         handled_consents: handled_consents.clone(),
         adopted: adopted.map(Version),
         standby: *standby,
+        demotion: demotion_from_api(demotion.clone().unwrap_or_default())?,
         not_strict: not_strict.map(Epoch),
         differences: differences
             .iter()
@@ -128,6 +130,7 @@ pub(crate) fn to_status(record: &Record) -> HaRecord {
         handled_consents,
         adopted,
         standby,
+        demotion,
         not_strict,
         differences,
     } = record;
@@ -164,6 +167,7 @@ pub(crate) fn to_status(record: &Record) -> HaRecord {
         handled_consents: handled_consents.clone(),
         adopted: adopted.map(|version| version.0),
         standby: *standby,
+        demotion: demotion_to_api(demotion),
         not_strict: not_strict.map(|epoch| epoch.0),
         differences: differences.iter().map(mark::to_api).collect(),
     }
@@ -234,6 +238,26 @@ pub(super) fn parse_field<T: FromStr<Err: Display>>(
     text.parse().map_err(|error| RecordParseError {
         field,
         why: format!("{text:?}: {error}"),
+    })
+}
+
+fn demotion_from_api(stored: api::DemotionRecord) -> Result<Demotion, RecordParseError> {
+    let servers = stored
+        .servers
+        .iter()
+        .map(|it| parse_field("demotion.servers", it));
+    Ok(Demotion {
+        servers: servers.collect::<Result<_, _>>()?,
+        ids: stored.ids,
+        awaits_peer: stored.awaits_peer,
+    })
+}
+
+fn demotion_to_api(demotion: &Demotion) -> Option<api::DemotionRecord> {
+    (*demotion != Demotion::default()).then(|| api::DemotionRecord {
+        ids: demotion.ids.clone(),
+        awaits_peer: demotion.awaits_peer,
+        servers: demotion.servers.iter().map(ToString::to_string).collect(),
     })
 }
 
@@ -465,6 +489,11 @@ mod tests {
             handled_consents: vec!["rebuild instance=shop-1 volume=u".into()],
             adopted: Some(Version(7)),
             standby: true,
+            demotion: Demotion {
+                ids: vec!["m1".to_owned()],
+                awaits_peer: true,
+                servers: vec![gtid::Uuid::from_bytes([1; 16])],
+            },
             not_strict: Some(Epoch(3)),
             differences: vec![populated_mark()],
         }

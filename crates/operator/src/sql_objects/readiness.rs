@@ -116,7 +116,9 @@ impl Problem {
     /// A standby postpones every change, possibly for years. Health checks must be able to tell
     /// that from a failed primary.
     pub(super) fn with_source_phase(self, phase: Option<SourcePhase>) -> Self {
-        let is_standby = phase.is_some_and(|phase| phase != SourcePhase::Promoted);
+        let is_standby = phase.is_some_and(|phase| {
+            !matches!(phase, SourcePhase::Promoted | SourcePhase::DemotionPending)
+        });
         if self.reason != Reason::Postponed || !is_standby {
             return self;
         }

@@ -76,7 +76,7 @@ async fn end_blockers(
     }
 }
 
-async fn require_short_statements(
+pub(super) async fn require_short_statements(
     context: &mut CommandSession<'_>,
     deadline: Instant,
 ) -> Result<(), CommandError> {

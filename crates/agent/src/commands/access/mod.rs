@@ -2,6 +2,7 @@
 //! after `SET GLOBAL super_read_only` has returned (fact 9).
 
 pub(super) mod blockers;
+mod demotion;
 mod look_ahead;
 mod preparation;
 
@@ -10,13 +11,13 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use wire::{AgentState, CommandOutcome, RecordRevision, RejectionReason};
 
+use super::app_account;
 use super::promote::{reset_replication, set_semi_sync};
-use super::{app_account, commit_empty};
 use crate::error::CommandError;
 use crate::jobs::maintenance::events;
 use crate::jobs::semisync::external_replicas;
 use crate::jobs::standby;
-use crate::operations::CommandSession;
+use crate::operations::{CommandSession, commit_empty};
 use crate::sql::accounts::{from_client_sessions, kill_clients};
 use crate::sql::session::{column_texts, first_text};
 use crate::state::proxies::Preparing;
@@ -83,6 +84,9 @@ pub(crate) async fn enable_writes(
             .try_record_ack_violation(serving)?;
     }
     let is_standby = context.agent.published.is_standby();
+    if is_standby && !server.offline && lock(&context.running.state).is_writable_primary() {
+        return demotion::stop_writes(context).await;
+    }
     if is_standby {
         standby::enter(context).await?;
     } else {

@@ -271,6 +271,11 @@ fn topology_from_wire(seen: RecordRevision, topology: &Topology) -> Option<Store
         watermark: topology.watermark.clone(),
         transition: topology.transition.clone(),
         standby: topology.standby,
+        demotion: katazuke_core::record::Demotion {
+            ids: topology.demotion.ids.clone(),
+            awaits_peer: topology.demotion.awaits_peer,
+            servers: topology.demotion.servers.clone(),
+        },
     })
 }
 

@@ -35,6 +35,7 @@ pub(crate) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
         binlog_rotation::run(agent, running),
         events::run(agent, running),
         warnings::run(&agent.published, &agent.notices, running),
+        standby::demotion::run(agent, running),
         standby::monitor::run(agent, running),
         standby::preflight::warnings::monitor_source(&agent.options, &agent.notices, running),
         standby::comparison::run(&agent.options, running),

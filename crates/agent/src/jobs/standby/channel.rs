@@ -109,13 +109,19 @@ pub(super) async fn create(session: &mut Session, source: &Source) -> Result<(),
         "CHANGE REPLICATION SOURCE TO SOURCE_HOST={}, SOURCE_PORT={}, SOURCE_USER={}, \
          SOURCE_SSL={}, SOURCE_SSL_CA={}, SOURCE_SSL_VERIFY_SERVER_CERT={}, \
          GET_SOURCE_PUBLIC_KEY=1, SOURCE_AUTO_POSITION=1, SOURCE_CONNECT_RETRY=1, \
-         SOURCE_RETRY_COUNT=1, SOURCE_HEARTBEAT_PERIOD=1 FOR CHANNEL '{SOURCE_CHANNEL}'",
+         SOURCE_RETRY_COUNT=1, SOURCE_HEARTBEAT_PERIOD=1, SOURCE_COMPRESSION_ALGORITHMS='{}' \
+         FOR CHANNEL '{SOURCE_CHANNEL}'",
         quote::literal(&config.host),
         config.port,
         quote::literal(&config.user),
         u8::from(config.tls != SourceTls::Disabled),
         quote::literal(&ca.unwrap_or_default()),
         u8::from(config.tls == SourceTls::VerifyIdentity),
+        if config.compress {
+            "zstd"
+        } else {
+            "uncompressed"
+        },
     );
     session
         .execute("SET GLOBAL rpl_semi_sync_replica_enabled=OFF")

@@ -17,6 +17,7 @@ use super::source_state::query_gtids;
 use crate::error::{CommandError, failed_to, run_blocking};
 use crate::options::Options;
 use crate::sql::binlog_dump::{parse_witness, read_until};
+use crate::state::Agent;
 use crate::volume::binlog::last_transaction::read_last_gtid_event;
 use crate::volume::durable;
 use crate::volume::on_disk::read_log_index;
@@ -44,7 +45,7 @@ pub(super) async fn save(options: &Options, history: &SourceHistory) -> Result<(
 /// Updates `history` from the source's binary log. The receiver must be stopped. `last_queued` is
 /// the last transaction that it received. Returns whether the evidence was complete.
 pub(super) async fn verify(
-    options: &Options,
+    agent: &Agent,
     source: &Source,
     session: &mut SourceSession,
     history: &mut SourceHistory,
@@ -57,12 +58,18 @@ pub(super) async fn verify(
     let last = if last_queued.is_some() {
         last_queued
     } else {
-        let datadir = options.datadir.clone();
+        let datadir = agent.options.datadir.clone();
         let origins: Vec<_> = gtids.executed.uuids().chain([gtids.uuid]).collect();
-        run_blocking("read the binary log", move || {
-            last_logged(&datadir, &origins)
-        })
-        .await?
+        let read = move || last_logged(&datadir, &origins);
+        // Apart from the last write before a demotion, the standby's own transactions are no-ops.
+        let demotion = agent.published.demotion();
+        let is_shared = |it: &Witness| {
+            !it.gtid.uuids().any(|uuid| demotion.servers.contains(&uuid))
+                || (demotion.awaits_peer && available.contains(&it.gtid))
+        };
+        run_blocking("read the binary log", read)
+            .await?
+            .filter(is_shared)
     };
     let witnesses = history.witnesses(received, last);
     let mut found = Vec::new();

@@ -1,8 +1,10 @@
 //! The primary of a standby cluster (clustering.md, section 18). It is open like any primary, but
 //! `super_read_only` stays on, and only the applier of the source's channel writes.
 
+mod announcement;
 pub(crate) mod channel;
 pub(crate) mod comparison;
+pub(crate) mod demotion;
 mod heartbeats;
 mod history;
 mod logical_copy;
@@ -35,6 +37,8 @@ pub(crate) async fn enter(context: &mut CommandSession<'_>) -> Result<(), Comman
         context.execute("SET GLOBAL event_scheduler=OFF").await?;
     }
     let mut runtime = lock(&context.running.state);
+    // The source can change the application account.
+    runtime.app = None;
     runtime.source.get_or_insert_with(|| SourceLink {
         comparison: Some(comparison::initial()),
         writers: Some(Writers::Nobody),

@@ -6,13 +6,15 @@ use gtid::{GtidSet, Uuid};
 use katazuke_core::{
     observed::{SourceState, Upstream},
     replication::{
+        demotion::await_peer,
         source_history::{SourceHistory, Witness},
         source_state::{Sample, SourceTracker},
     },
 };
 use tokio::time::{Instant, sleep};
-use wire::source::Writers;
+use wire::source::{SourceLink, Writers};
 
+use super::announcement::{self, Announcement};
 use super::channel::{self, ChannelStatus};
 use super::heartbeats::Heartbeats;
 use super::preflight::{SourceFacts, Target, history_obstacle};
@@ -20,8 +22,8 @@ use super::source::{Source, SourceSession};
 use super::writers::{ReadOnly, WriterSearch, query_read_only};
 use super::{comparison, history, source_state};
 use crate::error::CommandError;
-use crate::operations::CommandSession;
 use crate::operations::replication::stop_receiver;
+use crate::operations::{CommandSession, last_server_state};
 use crate::sql::session::{Session, SqlError, first_text};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
@@ -50,7 +52,12 @@ pub(crate) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
             local: Session::lazy(running.login.clone()),
             connection: None,
             configured: None,
-            history: None,
+            // What is stored describes the cluster's earlier time as a standby.
+            history: agent
+                .published
+                .demotion()
+                .awaits_peer
+                .then(SourceHistory::default),
             unsaved_since: None,
             obstacles: None,
             next_start: started,
@@ -107,6 +114,8 @@ struct Assessment {
     state: SourceState,
     upstream: Option<Upstream>,
     writers: Writers,
+    is_source_demoted: bool,
+    announcement: Option<Announcement>,
 }
 
 impl From<SourceState> for Assessment {
@@ -115,6 +124,8 @@ impl From<SourceState> for Assessment {
             state,
             upstream: None,
             writers: Writers::Nobody,
+            is_source_demoted: false,
+            announcement: None,
         }
     }
 }
@@ -172,6 +183,10 @@ impl SourceMonitor<'_> {
             comparison::void(self.running);
         }
         let lag = channel.and_then(|it| it.lag_seconds);
+        let awaits_peer = self.agent.published.demotion().awaits_peer;
+        if awaits_peer {
+            announcement::publish(&mut self.local, Some(&Announcement::Demoted)).await;
+        }
         let (assessment, lag, delay) = match self.compare(local).await {
             Ok(assessment) => (assessment, lag, SAMPLE_INTERVAL),
             Err(error) => (
@@ -180,6 +195,9 @@ impl SourceMonitor<'_> {
                 RETRY_INTERVAL,
             ),
         };
+        if !awaits_peer {
+            announcement::publish(&mut self.local, assessment.announcement.as_ref()).await;
+        }
         self.publish(assessment, lag);
         if self
             .unsaved_since
@@ -242,6 +260,10 @@ impl SourceMonitor<'_> {
         }
         let mut connection = self.connect().await?;
         let channel = local.channel.as_ref();
+        if let Some(state) = self.await_peer(&mut connection.session, &local).await? {
+            self.connection = Some(connection);
+            return Ok(state.into());
+        }
         let is_following = channel.is_some_and(|it| it.is_active(connection.uuid));
         let needs_start = !(connection.is_verified && is_following);
         if !needs_start {
@@ -255,6 +277,10 @@ impl SourceMonitor<'_> {
             SourceState::Stopped(cause.clone()).into()
         } else {
             let last_queued = local.last_queued.clone();
+            // Read before the sample, which then has every transaction from before the demotion.
+            let is_source_demoted = connection.tracker.is_source_frozen()
+                && announcement::read(&mut connection.session).await?
+                    == Some(Announcement::Demoted);
             let (sample, writers) = self.take_sample(&mut connection, local).await?;
             // The connection outlasted the transaction, which therefore came from the same history.
             if !needs_start
@@ -266,6 +292,12 @@ impl SourceMonitor<'_> {
             }
             let state = connection.tracker.classify(&sample, self.obstacles.clone());
             Assessment {
+                announcement: (state == SourceState::Following).then(|| Announcement::Following {
+                    source: sample.source.uuid,
+                    own: sample.own_gtids(),
+                    verdict: comparison::verdict(self.running),
+                }),
+                is_source_demoted,
                 state,
                 upstream: sample.upstream,
                 writers,
@@ -273,6 +305,26 @@ impl SourceMonitor<'_> {
         };
         self.connection = Some(connection);
         Ok(result)
+    }
+
+    /// The state of a demoted primary that must not replicate yet (sb-5).
+    async fn await_peer(
+        &self,
+        peer: &mut SourceSession,
+        local: &LocalState,
+    ) -> Result<Option<SourceState>, CommandError> {
+        let published = &self.agent.published;
+        if local.channel.is_some() || !published.demotion().awaits_peer {
+            return Ok(None);
+        }
+        let no_ops = last_server_state(published).map(|it| it.no_op_gtids);
+        let written = local.executed.subtract(&no_ops.unwrap_or_default());
+        let is_writable = source_state::is_writable(peer).await?;
+        Ok(await_peer(
+            &written,
+            is_writable,
+            &peer.query_gtids("gtid_executed").await?,
+        ))
     }
 
     /// The GTIDs are read after the writers, so they include all that a stopped writer committed.
@@ -302,6 +354,7 @@ impl SourceMonitor<'_> {
         let sample = Sample {
             at: self.started.elapsed(),
             executed: local.executed,
+            own_servers: self.agent.published.demotion().servers,
             channel: local.channel.map(ChannelStatus::into_sample),
             is_source_read_only,
             upstream,
@@ -360,12 +413,11 @@ impl SourceMonitor<'_> {
             }
         }
         let local = self.read_local_state().await?;
-        let options = &self.agent.options;
         let received = local.received();
         let known = self.history.get_or_insert_default();
         let before = known.clone();
         let verified = history::verify(
-            options,
+            self.agent,
             &connection.source,
             &mut connection.session,
             known,
@@ -443,29 +495,23 @@ impl SourceMonitor<'_> {
 
     /// A rollback of the source takes precedence, also while it is unreachable.
     fn publish(&self, assessment: Assessment, lag_seconds: Option<u64>) {
-        let Assessment {
-            state,
-            upstream,
-            writers,
-        } = assessment;
         let rolled_back = self.rolled_back().cloned();
-        let reported = (
-            source_state::convert_state(rolled_back.map_or(state, SourceState::Diverged)),
-            upstream.map(source_state::convert_upstream),
-            Some(writers),
-            lag_seconds.map_or(0, source_state::round_lag),
-        );
+        let state = rolled_back.map_or(assessment.state, SourceState::Diverged);
         let mut runtime = lock(&self.running.state);
         runtime.source_lag_seconds = lag_seconds;
-        if let Some(link) = &mut runtime.source
-            && (
-                link.state.clone(),
-                link.upstream.clone(),
-                link.writers.clone(),
-                link.lag_seconds,
-            ) != reported
-        {
-            (link.state, link.upstream, link.writers, link.lag_seconds) = reported;
+        let Some(link) = &mut runtime.source else {
+            return;
+        };
+        let new = SourceLink {
+            state: source_state::convert_state(state),
+            lag_seconds: lag_seconds.map_or(0, source_state::round_lag),
+            comparison: link.comparison.clone(),
+            upstream: assessment.upstream.map(source_state::convert_upstream),
+            writers: Some(assessment.writers),
+            is_demoted: assessment.is_source_demoted,
+        };
+        if *link != new {
+            *link = new;
             self.running.poll_trigger.notify_one();
         }
     }

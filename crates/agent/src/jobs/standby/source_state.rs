@@ -28,6 +28,10 @@ pub(super) async fn query_identity(source: &mut SourceSession) -> Result<String,
     Ok(source.query_texts(IDENTITY_QUERY).await?.concat())
 }
 
+pub(super) async fn is_writable(source: &mut SourceSession) -> Result<bool, CommandError> {
+    Ok(source.query_texts("SELECT @@global.read_only").await? == ["0"])
+}
+
 pub(super) async fn query_gtids(source: &mut SourceSession) -> Result<SourceGtids, CommandError> {
     let query = "SELECT @@global.server_uuid AS uuid, @@global.gtid_owned AS owned";
     let rows = source.query(query).await?;

@@ -191,6 +191,7 @@ impl Source {
     /// How a standby connects as `copier`.
     pub fn config(&self, seed: SeedMethod) -> SourceConfig {
         SourceConfig {
+            compress: false,
             host: "127.0.0.1".to_owned(),
             port: self.port,
             user: "copier".to_owned(),

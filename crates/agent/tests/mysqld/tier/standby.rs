@@ -52,6 +52,7 @@ impl Cluster {
             watermark: GtidSet::default(),
             transition: None,
             standby,
+            demotion: wire::demotion::Demotion::default(),
         });
         self.increment_version();
     }

@@ -77,6 +77,7 @@ impl PublishedNotices {
             None => self.warnings.clone(),
         };
         current.extend(unrestored_warning(observed, backup));
+        current.extend(super::standby::ignored_source_warning(observed));
         current.extend(leftover_restore_warning(cluster));
         current.extend(recovery_key_warning(cluster, backup.backup.as_ref()));
         current.extend(encryption_off_warning(cluster, backup.backup.as_ref()));

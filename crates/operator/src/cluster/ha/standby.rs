@@ -1,22 +1,62 @@
 //! Converts a standby's source between the API, the agent protocol and core.
 
-use api::{PromotionPolicy, PromotionRisk, SourcePhase, SourceSpec, SourceStatus};
+use api::{ClusterWarning, PromotionPolicy, PromotionRisk, SourcePhase, SourceSpec, SourceStatus};
 use katazuke_core::Observed;
 use katazuke_core::observed::{
-    AcceptedRisks, Comparison, SourceLink, SourceRequest, SourceState, Upstream, Writers,
+    AcceptedRisks, Comparison, PeerCheck, PeerVerdict, SourceLink, SourceRequest, SourceState,
+    Upstream, Writers,
 };
+use katazuke_core::replication::demotion;
 use katazuke_core::replication::standby::{is_promoting, source_link};
 use wire::source as reported;
 
 pub(super) fn convert_request(source: &SourceSpec) -> SourceRequest {
+    let accepted = AcceptedRisks {
+        incomplete_comparison: source.accept.contains(&PromotionRisk::IncompleteComparison),
+        possible_writes: source.accept.contains(&PromotionRisk::PossibleWrites),
+        pending_comparison: source.accept.contains(&PromotionRisk::PendingComparison),
+    };
     match source.promote {
+        _ if source.demote.is_some() => SourceRequest::Demote(accepted),
         None => SourceRequest::Follow,
-        Some(PromotionPolicy::WhenCaughtUp) => SourceRequest::Promote(AcceptedRisks {
-            incomplete_comparison: source.accept.contains(&PromotionRisk::IncompleteComparison),
-            possible_writes: source.accept.contains(&PromotionRisk::PossibleWrites),
-        }),
+        Some(PromotionPolicy::WhenCaughtUp) => SourceRequest::Promote(accepted),
+        Some(PromotionPolicy::WhenDemoted) => SourceRequest::PromoteWhenDemoted(accepted),
         Some(PromotionPolicy::Force) => SourceRequest::ForcePromote,
     }
+}
+
+pub(super) fn convert_peer_check(check: wire::demotion::PeerCheck) -> PeerCheck {
+    use wire::demotion::PeerVerdict as Reported;
+    let verdict = match check.verdict {
+        Reported::Unchecked => PeerVerdict::Unchecked,
+        Reported::Ready => PeerVerdict::Ready,
+        Reported::Comparing => PeerVerdict::Comparing,
+        Reported::Incomplete => PeerVerdict::Incomplete,
+        Reported::Handled => PeerVerdict::Handled,
+        Reported::Blocked(cause) => PeerVerdict::Blocked(cause),
+    };
+    PeerCheck {
+        id: check.id,
+        verdict,
+    }
+}
+
+pub(super) fn ignored_source_warning(observed: &Observed) -> Option<ClusterWarning> {
+    let cause = match (observed.spec.source?, &observed.spec.demotion_id) {
+        (SourceRequest::Demote(_), Some(id)) => {
+            format!("the demotion ID {id} has already been used")
+        }
+        _ => "it has been promoted, or has adopted writable volumes".to_owned(),
+    };
+    demotion::is_source_ignored(observed).then(|| ClusterWarning {
+        reason: "SourceIgnored".to_owned(),
+        message: format!(
+            "The cluster accepts writes and does not replicate from spec.source, because {cause}. \
+             If the source accepts writes too, the two diverge. Remove spec.source or, to make \
+             this cluster a standby, set spec.source.demote to a new ID."
+        ),
+        instances: Vec::new(),
+    })
 }
 
 pub(super) fn convert_link(link: &reported::SourceLink) -> SourceLink {
@@ -32,6 +72,7 @@ pub(super) fn convert_link(link: &reported::SourceLink) -> SourceLink {
     SourceLink {
         state,
         lag_seconds: link.lag_seconds,
+        is_demoted: link.is_demoted,
         comparison: link.comparison.clone().map(|comparison| match comparison {
             reported::Comparison::Pending { message } => Comparison::Pending(message),
             // An older agent names the skipped objects only in its message.
@@ -71,6 +112,9 @@ pub(super) fn source_status(
     let phase = match link.map(|link| &link.state) {
         _ if record.primary.is_none() => SourcePhase::Seeding,
         _ if is_promoting(observed) => SourcePhase::Promoting,
+        _ if demotion::is_pending(observed) => SourcePhase::DemotionPending,
+        _ if demotion::is_demoting(observed) => SourcePhase::Demoting,
+        Some(SourceState::Connecting) if record.demotion.awaits_peer => SourcePhase::Demoted,
         None if record.standby => SourcePhase::Waiting,
         None if is_open || was_promoted => SourcePhase::Promoted,
         None => SourcePhase::Promoting,

@@ -12,6 +12,7 @@ use compare::{Comparer, Servers};
 use dial::Backoff;
 use mysql_async::OptsBuilder;
 use tokio::time::{Instant, sleep};
+use wire::demotion::PeerVerdict;
 use wire::source::{Comparison, SourceState};
 
 use super::provider::PROVIDER_USERS;
@@ -51,6 +52,22 @@ pub(super) fn void(running: &RunningMysqld) {
         )
     {
         link.comparison = Some(initial());
+    }
+}
+
+/// What the comparison means for a demotion of the source.
+pub(super) fn verdict(running: &RunningMysqld) -> PeerVerdict {
+    match lock(&running.state)
+        .source
+        .as_ref()
+        .and_then(|it| it.comparison.as_ref())
+    {
+        Some(Comparison::Equal { .. }) => PeerVerdict::Ready,
+        Some(Comparison::Incomplete { .. }) => PeerVerdict::Incomplete,
+        Some(Comparison::Pending { .. }) | None => PeerVerdict::Comparing,
+        Some(Comparison::Different { .. }) => PeerVerdict::Blocked(
+            "the other cluster's data differs. See its condition SourceMatches".to_owned(),
+        ),
     }
 }
 

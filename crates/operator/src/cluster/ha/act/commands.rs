@@ -90,6 +90,11 @@ fn build_topology(cluster: &ClusterIdentity<'_>, observed: &Observed) -> Topolog
         watermark: record.watermark.clone(),
         transition: record.transition.as_ref().map(|active| active.id.clone()),
         standby: record.standby,
+        demotion: wire::demotion::Demotion {
+            ids: record.demotion.ids.clone(),
+            awaits_peer: record.demotion.awaits_peer,
+            servers: record.demotion.servers.clone(),
+        },
     }
 }
 
@@ -238,6 +243,7 @@ mod tests {
                 watermark: record.watermark.clone(),
                 transition: record.transition.as_ref().map(|active| active.id.clone()),
                 standby: record.standby,
+                demotion: wire::demotion::Demotion::default(),
             })
         );
     }

@@ -104,6 +104,10 @@ pub(super) fn record_update_events(
     events.extend(differences::mark_events(observed, after));
     events.extend(durability_change_event(before, after));
     events.extend(promotion_event(observed, after));
+    if after.demotion.awaits_peer && !before.demotion.awaits_peer {
+        let message = "The cluster stops accepting writes, and becomes a standby of spec.source.";
+        events.push(cluster_event(EventReason::ClusterDemoted, message));
+    }
     events.extend(pending_deletion_events(observed, after));
     events.extend(acker_change_events(observed, judgement, before, after));
     events

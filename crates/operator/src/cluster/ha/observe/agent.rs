@@ -205,6 +205,7 @@ fn convert_server(cluster: &str, server: &wire::ServerState) -> Server {
             wire::Warmup::Done => Warmup::Done,
         }),
         source: server.source.as_ref().map(standby::convert_link),
+        peer_check: server.peer_check.clone().map(standby::convert_peer_check),
         unlocked_accounts: server.unlocked_peers.as_ref().map(|open| {
             // Ignore names outside this cluster. Names from an older volume generation still count,
             // because a server running on that volume could acknowledge.

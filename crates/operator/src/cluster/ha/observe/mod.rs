@@ -156,6 +156,10 @@ fn convert_spec(cluster: &MySQLCluster, replicas: u32) -> Spec {
             .unwrap_or(0),
         adopts: is_adoption_requested(cluster),
         source: spec.source.as_ref().map(super::standby::convert_request),
+        demotion_id: spec
+            .source
+            .as_ref()
+            .and_then(|it| it.demote.clone().or(it.promote_after.clone())),
         mode,
     }
 }

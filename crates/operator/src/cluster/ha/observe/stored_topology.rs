@@ -4,7 +4,7 @@
 
 use katazuke_core::autonomous::StoredTopology;
 use katazuke_core::observed::StoredRecord;
-use katazuke_core::record::Member;
+use katazuke_core::record::{Demotion, Member};
 use katazuke_core::{Epoch, Version};
 
 use crate::model::ordinal::parse_ordinal;
@@ -44,6 +44,7 @@ fn convert_topology(
         watermark,
         transition,
         standby,
+        demotion,
     } = topology;
     let member = |member: &wire::TopologyMember| {
         Some(Member {
@@ -66,5 +67,10 @@ fn convert_topology(
         watermark: watermark.clone(),
         transition: transition.clone(),
         standby: *standby,
+        demotion: Demotion {
+            ids: demotion.ids.clone(),
+            awaits_peer: demotion.awaits_peer,
+            servers: demotion.servers.clone(),
+        },
     })
 }

@@ -23,11 +23,14 @@ const PASSWORD_BYTES_MAX: usize = 32;
 /// The additional keys of each instance's TLS Secret.
 pub(crate) type SourceFiles = BTreeMap<&'static str, String>;
 
-/// `spec.source`, unless the cluster has been promoted.
+/// `spec.source`, unless the cluster has been promoted and no demotion is pending.
 pub(crate) fn active_source(resource: &MySQLCluster) -> Option<&SourceSpec> {
     let record = stored_ha_record(resource);
     let is_promoted = record.is_some_and(|it| it.primary.is_some() && !it.standby);
-    resource.spec.source.as_ref().filter(|_| !is_promoted)
+    let handled = record.and_then(|it| it.demotion.as_ref());
+    let is_new = |id: &String| handled.is_none_or(|it| !it.ids.contains(id));
+    let source = resource.spec.source.as_ref();
+    source.filter(|it| !is_promoted || it.demote.as_ref().is_some_and(is_new))
 }
 
 /// Returns what to distribute. If the user's Secret is unusable, the last copy stays in effect.
@@ -86,6 +89,7 @@ fn build_files(source: &SourceSpec, secret: Option<&Secret>) -> Result<SourceFil
         },
         copy_connections: limit(source.copy_connections),
         mebibytes_per_second: limit(source.max_mib_per_second),
+        compress: source.compress,
     };
     if config.password.len() > PASSWORD_BYTES_MAX {
         return Err(format!(
@@ -99,6 +103,12 @@ fn build_files(source: &SourceSpec, secret: Option<&Secret>) -> Result<SourceFil
             |problem| format!("{problem}, which spec.source.tls needs to verify the source");
         files.insert(SOURCE_CA_FILE, value(layout::TLS_CA).map_err(advice)?);
     }
+    files.extend(
+        source
+            .demote
+            .clone()
+            .map(|id| (wire::demotion::REQUEST_FILE, id)),
+    );
     Ok(files)
 }
 

@@ -26,7 +26,7 @@ static CANCELLED: AtomicBool = AtomicBool::new(false);
 
 /// Stops the background commits and waits for the current one. The caller holds the command
 /// session, so that no others start.
-pub(super) async fn cancel(bound: Duration) -> Result<(), CommandError> {
+pub(crate) async fn cancel(bound: Duration) -> Result<(), CommandError> {
     CANCELLED.store(true, Ordering::SeqCst);
     match timeout(bound, IN_PROGRESS.lock()).await {
         Ok(_guard) => Ok(()),

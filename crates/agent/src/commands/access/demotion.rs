@@ -1,0 +1,49 @@
+//! Turns a writable primary into a standby primary (sb-5). Unlike a freeze, it stays online, because
+//! a peer that loses its connection has to verify its source again before it can take over.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use wire::CommandOutcome;
+
+use super::{look_ahead, set_super_read_only};
+use crate::error::CommandError;
+use crate::jobs::maintenance::events;
+use crate::jobs::standby;
+use crate::operations::{CommandSession, commit_empty};
+use crate::sql::accounts::{from_client_sessions, kill_connection};
+use crate::sql::session::column_texts;
+use crate::util::lock;
+
+/// For each wait. The operator repeats a refused command.
+const TIMEOUT: Duration = Duration::from_millis(1500);
+
+pub(super) async fn stop_writes(
+    context: &mut CommandSession<'_>,
+) -> Result<CommandOutcome, CommandError> {
+    look_ahead::require_short_statements(context, Instant::now() + TIMEOUT).await?;
+    commit_empty::cancel(TIMEOUT).await?;
+    events::record_before_switchover(context.agent).await;
+    set_super_read_only(context, TIMEOUT).await?;
+    standby::enter(context).await?;
+    {
+        let mut runtime = lock(&context.running.state);
+        runtime.read_only = false;
+        runtime.drift.clear();
+    }
+    context.running.standby_opened.notify_one();
+    // Their transactions would block the applier, and their pools must look for the new primary.
+    let query = format!(
+        "SELECT processlist_id AS id {} AND processlist_user NOT IN (SELECT processlist_user \
+         FROM performance_schema.threads WHERE processlist_command LIKE 'Binlog Dump%' \
+         AND processlist_user IS NOT NULL)",
+        from_client_sessions()
+    );
+    let rows = context.session.query(&query).await?;
+    for id in column_texts::<Vec<_>>(&rows, "id") {
+        kill_connection(&mut context.session, &id).await?;
+    }
+    context.agent.proxies.notify();
+    context.observe().await?;
+    Ok(CommandOutcome::Done)
+}

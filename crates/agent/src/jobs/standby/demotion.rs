@@ -1,0 +1,242 @@
+//! Checks the peer of a requested demotion while this primary still accepts writes (sb-5).
+//!
+//! The request IDs are also kept in a replicated table, so that they survive a restore. A row names
+//! the cluster that may still act on its ID, or none.
+
+use std::{fs, sync::Arc, time::Duration};
+
+use gtid::{Gtid, GtidSet};
+use tokio::time::sleep;
+use wire::demotion::{PeerCheck, PeerVerdict, REQUEST_FILE};
+use wire::{EMPTY_TRANSACTIONS_MAX, MESSAGE_BYTES_MAX};
+
+use super::announcement::{self, Announcement};
+use super::preflight::{SourceFacts, Target, history_obstacle};
+use super::source::{Source, SourceSession};
+use super::source_state::{is_writable, query_gtids};
+use crate::error::CommandError;
+use crate::operations::{CommandSession, commit_empty, is_serving_writes};
+use crate::sql::quote;
+use crate::sql::session::{Session, first_text};
+use crate::state::Agent;
+use crate::state::running::RunningMysqld;
+use crate::util::lock;
+use crate::util::schedule::sleep_aligned;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+const ER_NO_SUCH_TABLE: u16 = 1146;
+const TABLE: &str = "mysql.katazuke_demotions";
+const TABLE_DEFINITION: &str = "(id VARCHAR(63) PRIMARY KEY, cluster_uid VARCHAR(63) NOT NULL, \
+     checks BIGINT NOT NULL DEFAULT 0) ENGINE=InnoDB COLLATE=utf8mb4_bin";
+const LOCAL_QUERY: &str = "SELECT @@global.server_uuid AS uuid, @@global.version AS version, \
+     @@global.lower_case_table_names AS lower_case";
+
+/// Runs until it is dropped, when mysqld exits.
+pub(crate) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
+    let (mut stored, mut marked) = (Vec::new(), None);
+    loop {
+        sleep_aligned(CHECK_INTERVAL).await;
+        let mut check = PeerCheck::default();
+        if is_serving_writes(&agent.published, running) && !agent.published.is_standby() {
+            let mut primary = Primary {
+                agent,
+                running,
+                local: Session::lazy(running.login.clone()),
+                marked: &mut marked,
+            };
+            let handled = agent.published.demotion().ids;
+            let request = fs::read_to_string(agent.options.tls_path(REQUEST_FILE)).ok();
+            if let Some(id) = request.filter(|it| !handled.contains(it)) {
+                let verdict = primary.check(&id).await.unwrap_or_else(|error| {
+                    let mut cause = error.to_string();
+                    cause.truncate(cause.floor_char_boundary(MESSAGE_BYTES_MAX));
+                    PeerVerdict::Blocked(cause)
+                });
+                check = PeerCheck { id, verdict };
+            } else if handled != stored {
+                match primary.store_handled(&handled).await {
+                    Ok(()) => stored = handled,
+                    Err(error) => {
+                        tracing::warn!(%error, "failed to store the IDs of earlier demotions");
+                        sleep(RETRY_INTERVAL).await;
+                    }
+                }
+            }
+        }
+        let mut runtime = lock(&running.state);
+        if runtime.peer_check != check {
+            runtime.peer_check = check;
+            running.poll_trigger.notify_one();
+        }
+    }
+}
+
+struct Primary<'a> {
+    agent: &'a Arc<Agent>,
+    running: &'a RunningMysqld,
+    local: Session,
+    /// The ID whose row has been written since the last empty transaction.
+    marked: &'a mut Option<String>,
+}
+
+impl Primary<'_> {
+    async fn check(&mut self, id: &str) -> Result<PeerVerdict, CommandError> {
+        let [key, uid] = [id, &self.agent.options.cluster_uid].map(quote::literal);
+        let used = format!("SELECT 1 FROM {TABLE} WHERE id={key} AND cluster_uid<>{uid}");
+        match self.local.query(&used).await {
+            Ok(rows) if !rows.is_empty() => return Ok(PeerVerdict::Handled),
+            Err(error) if error.code() != Some(ER_NO_SUCH_TABLE) => return Err(error.into()),
+            Ok(_) | Err(_) => {}
+        }
+        let mut peer = Source::read(&self.agent.options)?.connect().await?;
+        let verdict = self.check_peer(id, &mut peer).await;
+        peer.close().await;
+        verdict
+    }
+
+    async fn check_peer(
+        &mut self,
+        id: &str,
+        peer: &mut SourceSession,
+    ) -> Result<PeerVerdict, CommandError> {
+        let rows = self.local.query(LOCAL_QUERY).await?;
+        let local = |name| first_text(&rows, name).unwrap_or_default();
+        let theirs = query_gtids(peer).await?;
+        if theirs.uuid.to_string() == local("uuid") {
+            return Err(CommandError::failed(
+                "spec.source.host leads to this cluster. Set it to the other cluster's primary Service",
+            ));
+        }
+        if let Some(obstacle) =
+            history_obstacle(&self.executed().await?, &theirs.executed, &GtidSet::new())
+        {
+            return Err(CommandError::Failed(obstacle));
+        }
+        // Two writers are worse than a standby that cannot follow. Nothing is written here, because
+        // the peer would lack it.
+        if is_writable(peer).await? {
+            return Ok(PeerVerdict::Ready);
+        }
+        let target = Target {
+            version: local("version"),
+            lower_case_table_names: local("lower_case"),
+        };
+        let obstacles = SourceFacts::query(peer).await?.obstacles(&target, &[]);
+        if !obstacles.is_empty() {
+            return Err(CommandError::Failed(obstacles.join(" ")));
+        }
+        match announcement::read(peer).await? {
+            Some(Announcement::Following {
+                source,
+                own,
+                verdict,
+            }) if source.to_string() == local("uuid") => {
+                if !matches!(verdict, PeerVerdict::Blocked(_)) {
+                    self.settle(id, &own).await?;
+                    self.require_same_transactions(peer).await?;
+                }
+                Ok(verdict)
+            }
+            Some(_) | None => Err(CommandError::failed(
+                "spec.source.host is not the primary of a standby that is following this cluster. \
+                 Check the host and the other cluster's status. If that cluster's agents are older \
+                 than 0.4.0, restart it",
+            )),
+        }
+    }
+
+    /// Takes over the GTIDs of the standby's own transactions. They changed nothing or only
+    /// corrected the standby, so they must not be replicated here, and they may be purged.
+    async fn settle(&mut self, id: &str, own: &GtidSet) -> Result<(), CommandError> {
+        let missing = own.subtract(&self.executed().await?);
+        if !missing.is_empty() {
+            *self.marked = None;
+            let each = missing.intervals().flat_map(|(uuid, tag, it)| {
+                (it.first()..=it.last())
+                    .filter_map(move |number| Gtid::new(uuid, tag.cloned(), number))
+            });
+            let batch = each.zip(0..EMPTY_TRANSACTIONS_MAX).map(|it| it.0).collect();
+            let mut context = CommandSession::acquire(self.agent, self.running).await?;
+            self.require_writable()?;
+            commit_empty::commit_on_primary(&mut context, &batch).await?;
+            return Err(CommandError::failed(
+                "the GTIDs of the other cluster's own transactions are being copied",
+            ));
+        }
+        // An empty transaction has another commit time than its original, so it must not be the
+        // last one on either side (sb-4).
+        if self.marked.as_deref() != Some(id) {
+            let row = quote::literals([id, &self.agent.options.cluster_uid]);
+            self.insert(&row, "checks=checks+1").await?;
+            *self.marked = Some(id.to_owned());
+        }
+        Ok(())
+    }
+
+    async fn require_same_transactions(
+        &mut self,
+        peer: &mut SourceSession,
+    ) -> Result<(), CommandError> {
+        let theirs = peer.query_gtids("gtid_executed").await?;
+        let wait =
+            |gtids: &GtidSet| format!("SELECT WAIT_FOR_EXECUTED_GTID_SET('{gtids}', 1) AS late");
+        // The peer can apply a transaction before it is committed here.
+        if first_text(&self.local.query(&wait(&theirs)).await?, "late").as_deref() != Some("0") {
+            return Err(CommandError::failed(
+                "the other cluster has transactions that this one lacks. Check its status",
+            ));
+        }
+        if peer.query_texts(&wait(&self.executed().await?)).await? != ["0"] {
+            return Err(CommandError::failed(
+                "the other cluster is more than a second behind, and writes would wait for it. If \
+                 this persists, reduce the write load",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Logs nothing if the rows exist.
+    async fn store_handled(&mut self, ids: &[String]) -> Result<(), CommandError> {
+        for id in ids {
+            self.insert(&quote::literals([id, ""]), "cluster_uid=''")
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Has no timeout, because an abandoned commit would keep waiting and hold a connection.
+    async fn insert(&mut self, row: &str, update: &str) -> Result<(), CommandError> {
+        self.require_writable()?;
+        let insert = format!(
+            "INSERT INTO {TABLE} (id, cluster_uid) VALUES ({row}) ON DUPLICATE KEY UPDATE {update}"
+        );
+        let mut result = self.local.query_without_timeout(&insert).await;
+        if result
+            .as_ref()
+            .is_err_and(|it| it.code() == Some(ER_NO_SUCH_TABLE))
+        {
+            let create = format!("CREATE TABLE IF NOT EXISTS {TABLE} {TABLE_DEFINITION}");
+            self.local.query_without_timeout(&create).await?;
+            result = self.local.query_without_timeout(&insert).await;
+        }
+        Ok(result.map(drop)?)
+    }
+
+    fn require_writable(&self) -> Result<(), CommandError> {
+        let published = &self.agent.published;
+        if is_serving_writes(published, self.running) && !published.is_standby() {
+            return Ok(());
+        }
+        Err(CommandError::not_writable())
+    }
+
+    async fn executed(&mut self) -> Result<GtidSet, CommandError> {
+        let rows = self
+            .local
+            .query("SELECT @@global.gtid_executed AS gtids")
+            .await?;
+        let gtids = first_text(&rows, "gtids").and_then(|it| it.parse().ok());
+        gtids.ok_or_else(|| CommandError::failed("the primary has no valid gtid_executed"))
+    }
+}

@@ -1,0 +1,132 @@
+//! Rules for turning a writable cluster into a standby of its peer (sb-5).
+
+use gtid::GtidSet;
+
+use crate::observed::{ClientAccess, Observed, PeerVerdict, SourceRequest, SourceState};
+use crate::reason::DemotionReason;
+use crate::record::{Demotion, Record};
+
+/// Every command carries them. The data has the older ones.
+const IDS_MAX: usize = 16;
+
+/// The requested ID, unless `handled` has it.
+pub fn new_request<'a>(observed: &'a Observed, handled: &Demotion) -> Option<&'a String> {
+    let is_requested = matches!(observed.spec.source, Some(SourceRequest::Demote(_)));
+    let id = observed.spec.demotion_id.as_ref();
+    id.filter(|id| is_requested && !handled.ids.contains(id))
+}
+
+/// Whether a writable cluster has yet to record a requested demotion.
+pub fn is_pending(observed: &Observed) -> bool {
+    !observed.record.standby && new_request(observed, &observed.record.demotion).is_some()
+}
+
+/// Whether the demotion is recorded but the primary still accepts client writes.
+pub fn is_demoting(observed: &Observed) -> bool {
+    observed.record.demotion.awaits_peer
+        && observed
+            .primary_server()
+            .is_some_and(|it| it.access == ClientAccess::Writes && it.source.is_none())
+}
+
+/// The result of the primary's check for the requested ID.
+pub(crate) fn peer_verdict(observed: &Observed) -> Option<&PeerVerdict> {
+    let check = observed.primary_server()?.peer_check.as_ref()?;
+    (observed.spec.demotion_id.as_ref() == Some(&check.id)).then_some(&check.verdict)
+}
+
+/// Why a pending demotion cannot be recorded yet.
+pub(crate) fn obstacle(observed: &Observed) -> Option<DemotionReason> {
+    // As the next primary, such an agent would follow the peer unchecked.
+    let mut ordinals = observed.instances.keys().copied();
+    let old = ordinals.find(|it| {
+        observed
+            .server(*it)
+            .is_some_and(|it| it.peer_check.is_none())
+    });
+    if let Some(instance) = old {
+        return Some(DemotionReason::OldAgent(instance));
+    }
+    let accepted = observed.spec.source?.accepted();
+    match peer_verdict(observed) {
+        Some(PeerVerdict::Ready) => None,
+        Some(PeerVerdict::Comparing) => {
+            (!accepted.pending_comparison).then_some(DemotionReason::PeerComparing)
+        }
+        Some(PeerVerdict::Incomplete) => {
+            (!accepted.incomplete_comparison).then_some(DemotionReason::PeerIncomplete)
+        }
+        Some(PeerVerdict::Blocked(cause)) => Some(DemotionReason::Blocked(cause.clone())),
+        Some(PeerVerdict::Unchecked | PeerVerdict::Handled) | None => {
+            Some(DemotionReason::Checking)
+        }
+    }
+}
+
+/// Adds the requested ID, if it is new.
+pub(crate) fn with_request_handled(observed: &Observed, mut record: Record) -> Record {
+    let id = new_request(observed, &record.demotion).cloned();
+    let ids = &mut record.demotion.ids;
+    ids.extend(id);
+    ids.drain(..ids.len().saturating_sub(IDS_MAX));
+    record
+}
+
+pub(crate) fn demoted(observed: &Observed, record: Record) -> Record {
+    let mut record = with_request_handled(observed, record);
+    let ordinals = observed.instances.keys();
+    let reported = ordinals.filter_map(|it| observed.agent(*it)?.uuid());
+    let mut servers: Vec<_> = reported
+        .chain(record.ackers.iter().map(|it| it.uuid))
+        .collect();
+    servers.sort_unstable();
+    servers.dedup();
+    record.standby = true;
+    record.demotion.awaits_peer = true;
+    record.demotion.servers = servers;
+    record
+}
+
+/// Whether the spec describes a standby, but the cluster is writable and will stay so.
+pub fn is_source_ignored(observed: &Observed) -> bool {
+    let record = &observed.record;
+    record.primary.is_some()
+        && !record.standby
+        && !is_pending(observed)
+        && observed.spec.source.is_some_and(|it| !it.is_promotion())
+}
+
+/// The state of a demoted primary that must not create its channel yet. An earlier channel would
+/// block the peer's promotion (sb-3). `peer_executed` is read after `is_peer_writable`.
+pub fn await_peer(
+    executed: &GtidSet,
+    is_peer_writable: bool,
+    peer_executed: &GtidSet,
+) -> Option<SourceState> {
+    if !is_peer_writable {
+        return Some(SourceState::Connecting);
+    }
+    let only_here = executed.subtract(peer_executed);
+    (!only_here.is_empty()).then_some(SourceState::Diverged(only_here))
+}
+
+/// The state of an unfinished demotion.
+pub(crate) fn reason(observed: &Observed) -> Option<DemotionReason> {
+    if is_pending(observed) {
+        return Some(obstacle(observed).unwrap_or(DemotionReason::StoppingWrites));
+    }
+    if is_demoting(observed) {
+        return Some(DemotionReason::StoppingWrites);
+    }
+    let link = observed.primary_server()?.source.as_ref()?;
+    match &link.state {
+        _ if !observed.record.demotion.awaits_peer => None,
+        SourceState::Connecting => Some(DemotionReason::AwaitsPeer),
+        SourceState::Diverged(gtids) => Some(DemotionReason::PeerLacks(gtids.clone())),
+        SourceState::Unreachable(_)
+        | SourceState::Stopped(_)
+        | SourceState::Following
+        | SourceState::CatchingUp
+        | SourceState::CaughtUp => None,
+    }
+}
