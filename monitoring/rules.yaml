@@ -27,13 +27,22 @@ groups:
         last_over_time(katazuke_cluster_condition{status="False"}[90s])
       ) == 1
       unless on (namespace, cluster) katazuke:cluster_planned
+  # A demoted cluster that has diverged is not Available, but its source accepts the writes.
+  # KatazukeSourceLost covers that case.
+  - record: katazuke:cluster_unavailable
+    expr: |
+      katazuke:cluster_condition_false{condition="Available"}
+      unless on (namespace, cluster) (
+        last_over_time(katazuke_cluster_source_phase{phase="Diverged"}[90s])
+        and on (namespace, cluster) last_over_time(katazuke_cluster_situation{situation="Degraded"}[90s])
+      )
 
   # Available is Unknown while the operator cannot reach the primary. The agent's own metric
   # decides then, so that an operator network failure does not page for every cluster.
   - alert: KatazukeWritesUnavailable
     expr: |
       (
-        katazuke:cluster_condition_false{condition="Available"}
+        katazuke:cluster_unavailable
         or on (namespace, cluster)
           label_replace(
             max by (namespace, cluster) (katazuke_cluster_situation{situation="PrimaryUnclear"}),
@@ -57,7 +66,7 @@ groups:
       description: >-
         Writes have been unavailable for two minutes, and Katazuke has not been able to fail over
         or restart the primary safely. Check status.why, then restore the instances, nodes or disk
-        space it names.
+        space it names. If the cluster is demoted, finish or cancel the move instead.
       runbook: docs/runbooks/KatazukeWritesUnavailable.md
 
   - alert: KatazukeLoginsFailing
@@ -186,9 +195,63 @@ groups:
         comparison is late or incomplete.
       runbook: docs/runbooks/KatazukeInstancesNotCompared.md
 
+  # The phase is not a label of the alert, so that retries do not restart the delay.
+  - alert: KatazukeSourceLost
+    expr: |
+      max by (namespace, cluster) (
+        last_over_time(katazuke_cluster_source_phase{phase=~"Connecting|Demoted|Diverged|Stopped|Unreachable"}[90s])
+      )
+      unless on (namespace, cluster) katazuke:cluster_planned
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: >-
+        The standby MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} is not following its source
+        {{- with printf "katazuke_cluster_source_phase{namespace='%s',cluster='%s'}" $labels.namespace $labels.cluster | query }} ({{ . | first | label "phase" }}){{ end }}
+      description: >-
+        The standby cannot be promoted without the risk of losing writes. Correct the cause in
+        status.why before the source purges the binary logs that the standby needs.
+      runbook: docs/runbooks/KatazukeSourceLost.md
+
+  # The lag is rounded down to 160, 320, 640 and so on.
+  - alert: KatazukeStandbyLag
+    expr: |
+      max by (namespace, cluster) (last_over_time(katazuke_cluster_source_lag_seconds[90s])) > 300
+      unless on (namespace, cluster) katazuke:cluster_progressing
+      unless on (namespace, cluster) katazuke:cluster_planned
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: >-
+        The standby MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} is at least {{ $value | humanizeDuration }} behind its source
+      description: >-
+        Its reads are stale, and a promotion must wait until it catches up. Check for a long
+        transaction, a slow disk or a slow network.
+      runbook: docs/runbooks/KatazukeStandbyLag.md
+
+  # The cluster is Healthy, so no other alert fires.
+  - alert: KatazukeSourceIgnored
+    expr: |
+      max by (namespace, cluster) (last_over_time(katazuke_cluster_source_ignored[90s])) == 1
+      unless on (namespace, cluster) katazuke:cluster_planned
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: >-
+        MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} accepts writes although its spec describes a standby
+      description: >-
+        The cluster does not replicate from spec.source. If clients write to both, their data
+        diverges. Remove spec.source, or demote the cluster.
+      runbook: docs/runbooks/KatazukeSourceIgnored.md
+
+  # A standby's alerts replace this one only once they fire, so that brief faults cannot hide it.
   - alert: KatazukeClusterUnhealthy
     expr: |
       katazuke:cluster_condition_false{condition="Healthy"}
+      unless on (namespace, cluster) ALERTS{alertname=~"KatazukeSourceLost|KatazukeStandbyLag", alertstate="firing"}
       unless on (namespace, cluster) katazuke:cluster_progressing
       unless on (namespace, cluster) katazuke_cluster_situation{situation="PrimaryUnclear"}
     for: 1h
@@ -431,7 +494,7 @@ groups:
   - alert: KatazukeArchivingStalled
     expr: |
       katazuke:backup_condition_false{condition="Archiving"}
-      unless on (namespace, cluster) katazuke:cluster_condition_false{condition="Available"}
+      unless on (namespace, cluster) katazuke:cluster_unavailable
     for: 10m
     labels:
       severity: warning

@@ -49,7 +49,7 @@ tests:
         description: >-
           Writes have been unavailable for two minutes, and Katazuke has not been able to fail over
           or restart the primary safely. Check status.why, then restore the instances, nodes or disk
-          space it names.
+          space it names. If the cluster is demoted, finish or cancel the move instead.
         runbook: docs/runbooks/KatazukeWritesUnavailable.md
 
 - name: an alert keeps firing across an operator leader change

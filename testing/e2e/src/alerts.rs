@@ -10,7 +10,7 @@ use crate::test_bed;
 
 /// Alerts that cannot be triggered quickly on a real cluster. `monitoring.rs` tests them with
 /// simulated metrics.
-pub const SIMULATED_ALERTS: [&str; 17] = [
+pub const SIMULATED_ALERTS: [&str; 20] = [
     "KatazukeApiRefuses",
     "KatazukeArchiveGap",
     "KatazukeArchivingStalled",
@@ -28,6 +28,9 @@ pub const SIMULATED_ALERTS: [&str; 17] = [
     "KatazukeProxySessionsClosed",
     "KatazukeProxyUnavailable",
     "KatazukeRestoreFailed",
+    "KatazukeSourceIgnored",
+    "KatazukeSourceLost",
+    "KatazukeStandbyLag",
 ];
 
 /// The timeout for an alert to fire or resolve.

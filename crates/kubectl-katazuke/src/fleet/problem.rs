@@ -1,6 +1,6 @@
 //! Derives a cluster's problems from its status, each with a runbook and a command.
 
-use api::{ClusterWarning, MySQLCluster, TransitionKind};
+use api::{ClusterWarning, MySQLCluster, SourcePhase, TransitionKind};
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
@@ -175,10 +175,13 @@ fn situation_advice(cluster: &MySQLCluster, situation: &str) -> Option<Advice> {
         "PrimaryUnclear" => Runbook::PrimaryUnclear,
         "StatusBehind" | "RecordUnreadable" => Runbook::RecordUnusable,
         "Unprotected" => Runbook::NotDurable,
+        "Degraded" if has_diverged_from_writable_peer(cluster) => {
+            return Some((Level::Warning, Runbook::SourceLost, "explain"));
+        }
         _ if !is_available => Runbook::WritesUnavailable,
         _ if instances.clone().any(|it| it.situation == "RowsDiffer") => Runbook::InstancesDiffer,
         _ if instances.any(|it| it.situation == "ErrantUnproven") => Runbook::ErrantTransactions,
-        _ => Runbook::ClusterUnhealthy,
+        _ => source_runbook(cluster).unwrap_or(Runbook::ClusterUnhealthy),
     };
     let level = if is_available {
         Level::Warning
@@ -186,6 +189,24 @@ fn situation_advice(cluster: &MySQLCluster, situation: &str) -> Option<Advice> {
         Level::Critical
     };
     Some((level, runbook, "explain"))
+}
+
+/// Such a demoted cluster is not Available, but the application can write to its source.
+fn has_diverged_from_writable_peer(cluster: &MySQLCluster) -> bool {
+    let source = cluster.status.as_ref().and_then(|it| it.source.as_ref());
+    source.is_some_and(|it| it.phase == SourcePhase::Diverged)
+        && find_condition(cluster, "Available").is_some_and(|it| it.reason == "Demoted")
+}
+
+/// The runbook for a standby that lags or has lost its source.
+fn source_runbook(cluster: &MySQLCluster) -> Option<Runbook> {
+    use SourcePhase::{Connecting, Diverged, Stopped, Unreachable};
+    let source = cluster.status.as_ref()?.source.as_ref()?;
+    if matches!(source.phase, Connecting | Diverged | Stopped | Unreachable) {
+        return Some(Runbook::SourceLost);
+    }
+    let limit = u64::try_from(cluster.spec.max_replica_lag_seconds).ok()?;
+    (limit > 0 && source.lag_seconds? > limit).then_some(Runbook::StandbyLag)
 }
 
 /// A condition that this version does not know is a warning if it is False.
@@ -235,6 +256,7 @@ fn warning_advice(warning: &ClusterWarning) -> Advice {
         | "RelayLogFilling"
         | "RelayLogFull"
         | "VolumeFilling" => (Level::Warning, Runbook::DiskFilling),
+        "SourceIgnored" => (Level::Warning, Runbook::SourceIgnored),
         "LoginsRefused" => (Level::Warning, Runbook::LoginsFailing),
         "ConnectionsExhausted" => (Level::Warning, Runbook::ConnectionsExhausted),
         "CaRotationInProgress" => (Level::Notice, Runbook::CertificateEnding),

@@ -55,6 +55,9 @@ runbooks!(
     PrimaryUnclear,
     RecordUnusable,
     RestoreFailed,
+    SourceIgnored,
+    SourceLost,
+    StandbyLag,
     WritesUnavailable,
 );
 

@@ -260,6 +260,45 @@ fn a_failover_is_critical_before_the_situation_changes() {
     }
 }
 
+fn advice(object: Value) -> Vec<(Level, Runbook)> {
+    let problems = summaries(&objects([object])).remove(0).problems;
+    problems.iter().map(|it| (it.level, it.runbook)).collect()
+}
+
+#[test]
+fn a_standby_gets_the_runbook_for_the_state_of_its_source() {
+    let serving = ["Available", "True", "Standby", "Yes."];
+    let demoted = ["Available", "False", "Demoted", "No."];
+    let unrouted = ["Available", "False", "Degraded", "No."];
+    let general = (Level::Warning, Runbook::ClusterUnhealthy);
+    let lagging = (Level::Warning, Runbook::StandbyLag);
+    let lost = (Level::Warning, Runbook::SourceLost);
+    let outage = (Level::Critical, Runbook::WritesUnavailable);
+    for (phase, lag, available, expected) in [
+        ("Following", Some(40), serving, general),
+        ("Following", Some(80), serving, lagging),
+        ("Unreachable", None, serving, lost),
+        ("Stopped", None, serving, lost),
+        ("Diverged", None, serving, lost),
+        ("Diverged", None, unrouted, outage),
+        ("DemotionPending", None, serving, general),
+        ("Demoted", None, demoted, outage),
+        ("Unreachable", None, demoted, outage),
+        ("Diverged", None, demoted, lost),
+    ] {
+        let mut object = cluster("shop", "Degraded", &[available]);
+        object["status"]["source"] = json!({"phase": phase, "lagSeconds": lag});
+        assert_eq!(advice(object), [expected], "{phase} {available:?}");
+    }
+}
+
+#[test]
+fn an_ignored_source_is_a_warning_on_a_healthy_cluster() {
+    let mut object = cluster("shop", "Healthy", &[]);
+    object["status"]["warnings"] = json!([{"reason": "SourceIgnored", "message": "Text."}]);
+    assert_eq!(advice(object), [(Level::Warning, Runbook::SourceIgnored)]);
+}
+
 const DOWN: [[&str; 4]; 5] = [
     ["Archiving", "False", "NoWritablePrimary", "No archive."],
     ["BackedUp", "False", "Overdue", "No backup."],

@@ -53,6 +53,12 @@ pub struct StepLabels {
     pub step: String,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, EncodeLabelSet)]
+pub struct PhaseLabels {
+    /// `Following`, `Unreachable`, …
+    pub phase: String,
+}
+
 /// Labels for a rejected command or annotation.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, EncodeLabelSet)]
 pub struct RefusalLabels {

@@ -7,6 +7,7 @@ mod conditions;
 mod labels;
 mod per_cluster;
 mod situations;
+mod source;
 mod writes;
 
 use std::sync::Arc;
@@ -27,7 +28,8 @@ pub(crate) use labels::ErrorStep;
 use labels::escape_label_value;
 pub use labels::{
     ClusterLabels, CommandLabels, CommandOutcomeLabels, ConditionLabels, ConflictLabels,
-    ErrorLabels, InstanceLabels, RefusalLabels, RoleLabel, RoleLabels, StepLabels, WriteLabels,
+    ErrorLabels, InstanceLabels, PhaseLabels, RefusalLabels, RoleLabel, RoleLabels, StepLabels,
+    WriteLabels,
 };
 pub use per_cluster::PerClusterFamily;
 pub use situations::SituationMetrics;
@@ -51,6 +53,9 @@ pub struct Metrics {
     pub settings_drifted: Family<ClusterLabels, Gauge>,
     pub proof_in_progress: Family<ClusterLabels, Gauge>,
     pub proven_equal_at: Family<ClusterLabels, Gauge>,
+    pub source_phase: PerClusterFamily<PhaseLabels, Gauge>,
+    pub source_lag: Family<ClusterLabels, Gauge>,
+    pub source_ignored: Family<ClusterLabels, Gauge>,
     pub evictions_held: Family<ClusterLabels, Gauge>,
     pub surplus_instances: Family<ClusterLabels, Gauge>,
     pub unused_pvcs: Family<ClusterLabels, Gauge>,
@@ -161,6 +166,16 @@ impl Metrics {
                 r,
                 "cluster_proven_equal_timestamp_seconds",
                 "When the instances were last proven equal, or 0; absent unless comparisons are scheduled",
+            ),
+            source_lag: register(
+                r,
+                "cluster_source_lag_seconds",
+                "Replication lag of a standby, rounded down as in status.source.lagSeconds",
+            ),
+            source_ignored: register(
+                r,
+                "cluster_source_ignored",
+                "1 while the cluster accepts writes although its spec describes a standby",
             ),
             evictions_held: register(
                 r,
@@ -276,6 +291,14 @@ impl Metrics {
                     Gauge::default,
                 ),
             ),
+            source_phase: register_collector(
+                r,
+                PerClusterFamily::new(
+                    "cluster_source_phase",
+                    "1 for the current phase in status.source",
+                    Gauge::default,
+                ),
+            ),
             errant_transactions: register_collector(
                 r,
                 PerClusterFamily::new(
@@ -329,6 +352,7 @@ impl Metrics {
             situations,
             condition,
             role,
+            source_phase,
             errant_transactions,
             epoch,
             instances_ready,
@@ -337,6 +361,8 @@ impl Metrics {
             settings_drifted,
             proof_in_progress,
             proven_equal_at,
+            source_lag,
+            source_ignored,
             evictions_held,
             surplus_instances,
             unused_pvcs,
@@ -372,6 +398,7 @@ impl Metrics {
         situations.remove_cluster(cluster);
         condition.remove_cluster(cluster);
         role.remove_cluster(cluster);
+        source_phase.remove_cluster(cluster);
         errant_transactions.remove_cluster(cluster);
         step_duration.remove_cluster(cluster);
         certificate_expiry.remove_cluster(cluster);
@@ -387,6 +414,8 @@ impl Metrics {
             settings_drifted,
             proof_in_progress,
             proven_equal_at,
+            source_lag,
+            source_ignored,
             evictions_held,
             surplus_instances,
             unused_pvcs,

@@ -81,6 +81,7 @@ fn populate_all_families(metrics: &Metrics) {
         situations,
         condition,
         role,
+        source_phase,
         errant_transactions,
         epoch,
         instances_ready,
@@ -89,6 +90,8 @@ fn populate_all_families(metrics: &Metrics) {
         settings_drifted,
         proof_in_progress,
         proven_equal_at,
+        source_lag,
+        source_ignored,
         evictions_held,
         surplus_instances,
         unused_pvcs,
@@ -126,6 +129,10 @@ fn populate_all_families(metrics: &Metrics) {
     situations.record_situation(shop, Situation::Healthy, now);
     condition.get_or_create(shop, condition_labels()).set(1);
     role.get_or_create(shop, role_labels()).set(1);
+    let following = PhaseLabels {
+        phase: "Following".into(),
+    };
+    source_phase.get_or_create(shop, following).set(1);
     for family in [errant_transactions, certificate_expiry] {
         family.get_or_create(shop, instance_labels()).set(1);
     }
@@ -141,6 +148,8 @@ fn populate_all_families(metrics: &Metrics) {
         settings_drifted,
         proof_in_progress,
         proven_equal_at,
+        source_lag,
+        source_ignored,
         evictions_held,
         surplus_instances,
         unused_pvcs,

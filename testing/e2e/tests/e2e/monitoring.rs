@@ -15,12 +15,13 @@ use testbed::prometheus::{
 const OPERATOR: &str = include_str!("exposition/operator.txt");
 const FAILING_BACKUPS: &str = include_str!("exposition/failing-backups.txt");
 const FAILING_LOGINS: &str = include_str!("exposition/failing-logins.txt");
+const FAILING_STANDBYS: &str = include_str!("exposition/failing-standbys.txt");
 const UNEQUAL: &str = include_str!("exposition/unequal-instances.txt");
 const AGENT: &str = include_str!("exposition/agent.txt");
 const PROXY: &str = include_str!("exposition/proxy.txt");
 /// Prometheus looks for new targets every five seconds.
 const SECONDS_MAX: u64 = 60;
-const EXPECTED_ALERTS: [&str; 17] = [
+const EXPECTED_ALERTS: [&str; 20] = [
     "KatazukeApiRefuses",
     "KatazukeArchiveGap db/shop",
     "KatazukeArchivingStalled db/shop",
@@ -38,6 +39,9 @@ const EXPECTED_ALERTS: [&str; 17] = [
     "KatazukeProxySessionsClosed db/shop",
     "KatazukeProxyUnavailable db/shop",
     "KatazukeRestoreFailed db/shop",
+    "KatazukeSourceIgnored db/writable",
+    "KatazukeSourceLost db/lost",
+    "KatazukeStandbyLag db/behind",
 ];
 
 #[test]
@@ -149,6 +153,7 @@ fn prometheus_serves_dashboard_and_fires_simulated_alerts() {
             missed,
             FAILING_BACKUPS,
             FAILING_LOGINS,
+            FAILING_STANDBYS,
             UNEQUAL,
         ]
         .concat(),

@@ -124,6 +124,10 @@ impl ClusterMetrics {
             .set_conditions(&self.labels, &status.conditions);
     }
 
+    pub(super) fn update_source(&self, status: &MySQLClusterStatus) {
+        self.metrics.set_source(&self.labels, status);
+    }
+
     pub(super) fn update_proof(&self, spec: &api::MySQLClusterSpec, status: &MySQLClusterStatus) {
         let mut conditions = status.conditions.iter();
         let is_comparing =

@@ -93,6 +93,7 @@ impl StatusWriter {
         };
         let desired = build_status(&inputs, &previous, &now());
         metrics.update_conditions(&desired);
+        metrics.update_source(&desired);
         metrics.update_proof(&base.spec, &desired);
         let recently_written = self
             .written_at
