@@ -38,8 +38,10 @@ data:
 
     -- These do not end without a change.
     local restore = status.restore or {}
+    local source = status.source or {}
     if among(status.situation, {"AckedDataMissing", "AckedDataUncertain", "ApplierBroken", "Diverged", "RecordUnreadable"})
       or (is("Reconciled", "False") and among(conditions.Reconciled.reason, {"NameTaken", "SpecRefused"}))
+      or (ready.reason == "DemotionPending" and source.phase == "Diverged")
       or (restore.phase == "Failed" and restore.retryAt == nil) then
       return health("Degraded")
     end
@@ -51,7 +53,7 @@ data:
       if is(kind, "False") and conditions[kind].lastTransitionTime < deadline then return health("Degraded") end
     end
     local stuck = among(status.situation, {"Blocked", "DiskFull", "PrimaryUnclear", "StatusBehind", "WritesWaiting"})
-      or among(ready.reason, {"ObjectUnreadable", "PromotionPending", "ShardInactive"})
+      or among(ready.reason, {"DemotionPending", "ObjectUnreadable", "PromotionPending", "ShardInactive"})
     for _, instance in ipairs(status.instances or {}) do
       stuck = stuck or among(instance.situation, {"ApplierStopped", "BeyondBinlogs", "DiskFull", "Errant",
         "ErrantUnproven", "LacksRows", "PodTrouble", "RelayLogsDamaged", "StartFails", "VolumeUnreadable"})

@@ -127,6 +127,7 @@ func TestClusters(t *testing.T) {
 		{"Healthy", "True", "Serving", `{type: Available, status: "True", reason: Standby}`, "", healthy},
 		{"Degraded", "True", "Serving", "", "instances: [{situation: PodTrouble}]", healthy},
 		{"Degraded", "True", "Serving", "", `maintenance: {startsAt: "2030-01-01T00:00:00Z"}`, healthy},
+		{"Healthy", "True", "Serving", "", "warnings: [{reason: SourceIgnored}]", healthy},
 		{"Offline", "False", "NotServing", "", "", healthy},
 		{"Paused", "False", "RollingOut", `{type: Available, status: "True"}`, "", healthy},
 		{"Paused", "False", "NotServing", `{type: Available, status: "False"}`, "", degraded},
@@ -139,6 +140,8 @@ func TestClusters(t *testing.T) {
 		{"Bootstrapping", "False", "NotServing", `{type: Restored, status: Unknown}`, "restore: {phase: Running}", progressing},
 
 		{"Degraded", "False", "PromotionPending", "", "", timesOut},
+		{"Degraded", "False", "DemotionPending", "", "source: {phase: DemotionPending}", timesOut},
+		{"Degraded", "False", "DemotionPending", "", "source: {phase: Demoted}", timesOut},
 		{"Degraded", "False", "InstancesJoining", "", "instances: [{situation: ErrantUnproven}]", timesOut},
 		{"Blocked", "False", "NotServing", "", "", timesOut},
 		{"PrimaryUnclear", "Unknown", "PrimaryUnclear", "", "", timesOut},
@@ -150,6 +153,7 @@ func TestClusters(t *testing.T) {
 
 		{"Bootstrapping", "False", "NotServing", `{type: Restored, status: "False"}`, "restore: {phase: Failed}", degraded},
 		{"Bootstrapping", "False", "NotServing", `{type: Reconciled, status: "False", reason: SpecRefused}`, "", degraded},
+		{"Degraded", "False", "DemotionPending", "", "source: {phase: Diverged}", degraded},
 		{"Diverged", "False", "NotServing", "", "", degraded},
 		{"AckedDataMissing", "False", "NotServing", "", "", degraded},
 	} {
