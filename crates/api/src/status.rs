@@ -139,6 +139,12 @@ pub struct InstanceStatus {
     /// Name of the PVC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub volume: Option<String>,
+    /// Version of the MySQL server, as last reported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mysql_version: Option<String>,
+    /// Katazuke version of the agent, as last reported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_version: Option<String>,
     /// Transactions that the primary lacks. They are rolled back automatically only if known to be unacknowledged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub errant_gtids: Option<String>,

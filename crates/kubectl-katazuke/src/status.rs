@@ -286,7 +286,16 @@ fn instance_rows(
     statuses: &[InstanceStatus],
     explanation: Option<&Explanation>,
 ) -> Vec<Vec<String>> {
-    let header = ["INSTANCE", "ROLE", "SITUATION", "LAG", "PVC", "ROLLBACKS"];
+    let header = [
+        "INSTANCE",
+        "ROLE",
+        "SITUATION",
+        "LAG",
+        "PVC",
+        "ROLLBACKS",
+        "MYSQL",
+        "AGENT",
+    ];
     let lag = |name: &str| {
         let observed = explanation?.instances.iter().find(|it| it.name == name)?;
         Some(format!("{} s", observed.lag_seconds?))
@@ -302,6 +311,8 @@ fn instance_rows(
             or_dash(lag(&instance.name).as_deref()),
             or_dash(instance.volume.as_deref()),
             archives.map_or_else(|| or_dash(None), |archives| archives.count.to_string()),
+            printable(&or_dash(instance.mysql_version.as_deref())),
+            printable(&or_dash(instance.agent_version.as_deref())),
         ]
     }));
     rows

@@ -22,6 +22,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::PluginError;
 use crate::backend::Backend;
+use crate::cli::OutputFormat;
 use crate::command::{Invocation, print_json, print_text};
 use crate::exit::ExitStatus;
 use crate::text::{ColorMode, Severity, format_table, or_dash, printable};
@@ -134,7 +135,8 @@ pub(crate) async fn list(
     if invocation.is_json() {
         print_json(out, &to_json(invocation, &mut clusters, notice.as_deref())).await?;
     } else {
-        let lines = format_lines(scope, &clusters, notice.as_deref(), backend.now());
+        let output = invocation.cli.output;
+        let lines = format_lines(scope, &clusters, notice.as_deref(), output, backend.now());
         print_text(out, &join(&lines, invocation.color)).await?;
     }
     // An empty list must not pass: its namespace may be misspelled.
@@ -175,7 +177,8 @@ pub(crate) async fn watch(
                 to_json(invocation, &mut clusters, notice.as_deref())
             )
         } else {
-            let lines = format_lines(scope, &clusters, notice.as_deref(), backend.now());
+            let output = invocation.cli.output;
+            let lines = format_lines(scope, &clusters, notice.as_deref(), output, backend.now());
             match terminal::size().ok().filter(|_| backend.has_terminal()) {
                 Some(size) => CLEAR_SCREEN.to_owned() + &join(&fit(lines, size), invocation.color),
                 None => join(&lines, invocation.color) + "\n",
@@ -229,6 +232,7 @@ fn format_lines(
     scope: &Scope,
     clusters: &[Summary],
     notice: Option<&str>,
+    output: OutputFormat,
     now: Timestamp,
 ) -> Vec<Line> {
     let mut lines = Vec::from_iter(notice.map(|it| (printable(it), Level::Critical)));
@@ -244,16 +248,27 @@ fn format_lines(
         "EQUAL",
         "VERIFIED BACKUP",
         "MAINTENANCE",
-        "CAUSE",
     ];
-    let mut rows = vec![header.map(str::to_owned).to_vec()];
+    // The cause is last, because it is long.
+    let row = |mut cells: Vec<String>, versions: [String; 2], cause: String| {
+        if output == OutputFormat::Wide {
+            cells.extend(versions);
+        }
+        cells.push(cause);
+        cells
+    };
+    let mut rows = vec![row(
+        header.map(str::to_owned).to_vec(),
+        ["MYSQL", "AGENT"].map(str::to_owned),
+        "CAUSE".to_owned(),
+    )];
     rows.extend(clusters.iter().map(|cluster| {
         let cause = match cluster.problems.len() {
             0 => cluster.situation_text(),
             1 => cluster.cause().to_owned(),
             count => format!("{} (+{} more)", cluster.cause(), count - 1),
         };
-        vec![
+        let cells = vec![
             format!("{}/{}", cluster.namespace, cluster.name),
             cluster.level.to_string(),
             cluster.instances_text(),
@@ -261,8 +276,9 @@ fn format_lines(
             cluster.equality_text(now),
             cluster.backup_text(now),
             cluster.maintenance_text(now),
-            printable(&or_dash(Some(&cause))),
-        ]
+        ];
+        let cause = printable(&or_dash(Some(&cause)));
+        row(cells, cluster.version_texts(), cause)
     }));
     let levels = [Level::Ok]
         .into_iter()

@@ -1,5 +1,7 @@
 //! One line of the fleet list, shared by `status` and the dashboard.
 
+use std::collections::BTreeSet;
+
 use api::{MaintenanceStatus, MaintenanceWork, MySQLCluster, VerificationResult};
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::Namespace;
@@ -13,7 +15,7 @@ use super::lifecycle;
 use super::problem::{Level, Problem, problems};
 use super::runbook::Runbook;
 use crate::status::{find_condition, is_ready};
-use crate::text::{cluster_situation, or_dash};
+use crate::text::{cluster_situation, or_dash, printable};
 
 /// An element of the JSON output. `None` means unknown or not present.
 #[derive(Debug, Serialize)]
@@ -34,6 +36,8 @@ pub(crate) struct Summary {
     instances_equal: Option<bool>,
     proven_equal_at: Option<Timestamp>,
     maintenance: Option<MaintenanceStatus>,
+    mysql_versions: BTreeSet<Option<String>>,
+    agent_versions: BTreeSet<Option<String>>,
     pub(crate) problems: Vec<Problem>,
     /// The status lists only the newest backups, so an older one may be the verified one.
     #[serde(skip)]
@@ -97,6 +101,7 @@ impl Summary {
         let oldest = backups
             .last()
             .filter(|_| condition(api::VERIFIED) == Some(true));
+        let instances = || status.into_iter().flat_map(|it| &it.instances);
         Self {
             namespace: object.namespace().unwrap_or_default(),
             name: object.name_any(),
@@ -116,6 +121,8 @@ impl Summary {
             instances_equal: condition(api::INSTANCES_EQUAL),
             proven_equal_at: status.and_then(|it| Some(it.proven_equal_at.as_ref()?.0)),
             maintenance: status.and_then(|it| it.maintenance.clone()),
+            mysql_versions: instances().map(|it| it.mysql_version.clone()).collect(),
+            agent_versions: instances().map(|it| it.agent_version.clone()).collect(),
             problems,
             verified_before: oldest.map(|it| it.taken_at.0),
         }
@@ -172,6 +179,17 @@ impl Summary {
             Some(at) => format!("{work} in {}", format_span(now, at.0)),
             None => format!("{work} pending"),
         }
+    }
+
+    /// The distinct MySQL versions of the instances, then those of their agents.
+    pub(crate) fn version_texts(&self) -> [String; 2] {
+        [&self.mysql_versions, &self.agent_versions].map(|versions| {
+            let mut names: Vec<&str> = versions.iter().flatten().map(String::as_str).collect();
+            if versions.is_empty() || versions.contains(&None) {
+                names.push("unknown");
+            }
+            printable(&names.join(","))
+        })
     }
 
     /// The first sentence of the worst problem. A cluster that is being created reports its step

@@ -64,12 +64,16 @@ fn summaries(clusters: &Objects<MySQLCluster>) -> Vec<Summary> {
 }
 
 fn lines(clusters: impl IntoIterator<Item = Value>) -> Vec<Line> {
+    lines_as(OutputFormat::Text, clusters)
+}
+
+fn lines_as(output: OutputFormat, clusters: impl IntoIterator<Item = Value>) -> Vec<Line> {
     let scope = Scope {
         namespace: None,
         name: None,
         operator_namespace: String::new(),
     };
-    format_lines(&scope, &summaries(&objects(clusters)), None, now())
+    format_lines(&scope, &summaries(&objects(clusters)), None, output, now())
 }
 
 #[test]
@@ -111,6 +115,38 @@ db/unseen     Warning   ?/3    unknown     never    not configured   –        
 db/off        Notice    3/3    impossible  3d ago   10h ago          –              It is Offline.
 db/a-waiting  OK        3/3    possible    3d ago   10h ago          upgrade in 3d  healthy
 Critical: 1, Warning: 3, Notice: 1, OK: 1
+"
+    );
+}
+
+#[test]
+fn the_wide_list_joins_the_distinct_versions() {
+    let instance = |mysql: Option<&str>, agent: &str| {
+        json!({"name": "any", "situation": "Acker",
+               "mysqlVersion": mysql, "agentVersion": agent})
+    };
+    let old = instance(Some("8.4.6"), "0.3.0");
+    let new = instance(Some("9.7.1"), "0.4.0");
+    let clusters = [
+        ("a", json!([new, new])),
+        ("b", json!([new, old, new])),
+        ("c", json!([instance(None, "0.4.0"), new])),
+        ("d", json!([])),
+    ];
+    let clusters = clusters.map(|(name, instances)| {
+        let mut object = cluster(name, "Healthy", &[]);
+        object["status"]["instances"] = instances;
+        object
+    });
+    assert_eq!(
+        join(&lines_as(OutputFormat::Wide, clusters), ColorMode::Disabled),
+        "\
+CLUSTER  LEVEL  READY  FAILOVER  EQUAL   VERIFIED BACKUP  MAINTENANCE  MYSQL          AGENT        CAUSE
+db/a     OK     3/3    possible  3d ago  10h ago          –            9.7.1          0.4.0        healthy
+db/b     OK     3/3    possible  3d ago  10h ago          –            8.4.6,9.7.1    0.3.0,0.4.0  healthy
+db/c     OK     3/3    possible  3d ago  10h ago          –            9.7.1,unknown  0.4.0        healthy
+db/d     OK     3/3    possible  3d ago  10h ago          –            unknown        unknown      healthy
+OK: 4
 "
     );
 }

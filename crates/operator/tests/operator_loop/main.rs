@@ -51,6 +51,7 @@ mod storms;
 mod terminating_pvcs;
 mod upgrade_hold;
 mod user_provided_secret;
+mod versions;
 mod volume_growth;
 mod volume_replacement;
 mod volumes;

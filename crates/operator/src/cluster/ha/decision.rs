@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use super::act::delays::DueActions;
 use super::notices::AgentNotices;
+use super::status::versions::ReportedVersions;
 use super::status::{self, application::ApplicationReport, comparison::PrimaryReport};
 use crate::context::ResourceReport;
 use crate::context::explanations::PassExplanation;
@@ -30,6 +31,7 @@ pub(super) struct PassDecision {
     pub notices: BTreeMap<Ordinal, AgentNotices>,
     pub comparison: PrimaryReport,
     pub application: ApplicationReport,
+    pub versions: ReportedVersions,
 }
 
 impl PassDecision {

@@ -33,6 +33,7 @@ use super::requeue::{
 };
 use super::status::application::{ApplicationReport, old_agent_warnings};
 use super::status::comparison::PrimaryReport;
+use super::status::versions::ReportedVersions;
 use super::status::writer::{StatusWriter, report_invalid_record};
 use super::{backup, first_start, resource_requests, restored_volume};
 use crate::agents::{AgentPool, AgentSnapshot, heartbeat_interval};
@@ -210,6 +211,7 @@ impl HaReconciler {
             budget: advise_budget(&classified),
             comparison: PrimaryReport::new(&observed, agents),
             application: ApplicationReport::new(&observed, agents),
+            versions: ReportedVersions::new(agents),
             due: self.executor.hold_back(&plan, due),
             base,
             observed,

@@ -7,6 +7,7 @@ pub(super) mod application;
 pub(super) mod comparison;
 mod disruption;
 mod progress;
+pub(super) mod versions;
 pub(super) mod writer;
 
 use api::{
@@ -385,6 +386,7 @@ fn instance_status(
     } = instance;
     let errant = errant.as_ref().filter(|errant| !errant.is_empty());
     let name = observed.name(*ordinal);
+    let stored = previous.instances.iter().find(|it| it.name == name);
     InstanceStatus {
         role: role.map(|role| match role {
             Role::Primary | Role::Promoted => api::Role::Primary,
@@ -395,6 +397,8 @@ fn instance_status(
             "data-{name}-{}",
             observed.record.generation(*ordinal)
         )),
+        mysql_version: inputs.decision.versions.mysql(*ordinal, stored),
+        agent_version: inputs.decision.versions.agent(*ordinal, stored),
         errant_gtids: errant.map(ToString::to_string),
         archives: rollback_archives::build_archive_status(
             rollback_archives::archives_in_status(&previous.instances, &name),

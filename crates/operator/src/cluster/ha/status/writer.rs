@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::disruption::{DisruptionTracker, expiry_event};
 use super::progress::ProgressTracker;
+use super::versions::has_versions;
 use super::{
     StatusInputs, build_status, invalid_record_status, now, only_messages_differ, patch_status,
 };
@@ -37,6 +38,8 @@ pub(in crate::cluster::ha) struct StatusWriter {
     progress: ProgressTracker,
     /// An outdated CRD removed `status.disruption` from the last write.
     is_disruption_pruned: bool,
+    /// The same for the versions in `status.instances`.
+    are_versions_pruned: bool,
     /// The latest change of primary. Its write gap can end after its transition.
     switchover: Option<PrimaryChangeStatus>,
     failover: Option<PrimaryChangeStatus>,
@@ -47,6 +50,7 @@ pub(in crate::cluster::ha) struct StatusWriter {
 struct StatusWrite {
     decision: Arc<PassDecision>,
     has_disruption: bool,
+    has_versions: bool,
     /// The MySQLCluster, if the status was written.
     result: Result<Option<MySQLCluster>, PassError>,
 }
@@ -114,6 +118,7 @@ impl StatusWriter {
             StatusWrite {
                 decision,
                 has_disruption: desired.disruption.is_some(),
+                has_versions: has_versions(&desired),
                 result: patch_status(&client, &base, &desired).await,
             }
         };
@@ -149,6 +154,8 @@ impl StatusWriter {
             self.written_at = Some(Instant::now());
             self.is_disruption_pruned =
                 write.has_disruption && stored_disruption(&written).is_none();
+            self.are_versions_pruned =
+                write.has_versions && !written.status.as_ref().is_some_and(has_versions);
             if let Some(event) = expiry_event(&write.decision, &written) {
                 cluster.context.publish(&written, event);
             }
@@ -181,6 +188,12 @@ impl StatusWriter {
         }
         if self.is_disruption_pruned {
             stored.disruption = None;
+        }
+        if self.are_versions_pruned {
+            for instance in &mut stored.instances {
+                instance.mysql_version = None;
+                instance.agent_version = None;
+            }
         }
         stored
     }

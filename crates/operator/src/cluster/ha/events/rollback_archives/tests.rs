@@ -35,6 +35,8 @@ fn run_pass(
         role: None,
         situation: "Acker".to_owned(),
         volume: Some("data-shop-0-0".to_owned()),
+        mysql_version: None,
+        agent_version: None,
         errant_gtids: None,
         last_repair_id: None,
         archives: previous.cloned(),
