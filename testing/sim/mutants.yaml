@@ -6,6 +6,7 @@
 # all others edit crates/core. Stories 100 and 101 select the runs that check the
 # availability invariants L2 and L3 (testing/sim/src/in_use), and story 102 those
 # with differing rows (testing/sim/src/rows). Story 103 adds a shortage of volumes.
+# Story 104 skips the seeds without a demotion (testing/sim/src/standby/demotion.rs).
 
 - name: cas-off
   rule: R1
@@ -681,8 +682,8 @@
   breaks: [I16]
   edits:
     - file: crates/core/src/replication/standby.rs
-      find: "Some(Comparison::Pending(_) | Comparison::Different(_)) => false,"
-      put: "Some(Comparison::Pending(_)) => true, Some(Comparison::Different(_)) => false,"
+      find: "Some(Comparison::Pending(_)) => accepted.pending_comparison,"
+      put: "Some(Comparison::Pending(_)) => accepted.pending_comparison || true,"
 
 - name: standby-promoted-with-a-difference
   rule: sb-3
@@ -691,8 +692,8 @@
   breaks: [I16]
   edits:
     - file: crates/core/src/replication/standby.rs
-      find: "Some(Comparison::Pending(_) | Comparison::Different(_)) => false,"
-      put: "Some(Comparison::Pending(_)) => false, Some(Comparison::Different(_)) => true,"
+      find: "Some(Comparison::Different(_)) => false,"
+      put: "Some(Comparison::Different(_)) => true,"
 
 - name: standby-promoted-ahead-of-its-source
   rule: sb-4
@@ -739,6 +740,83 @@
     - file: crates/core/src/replication/source_history.rs
       find: "witnesses.iter().all(is_judged);"
       put: "witnesses.iter().all(|it| is_judged(it) || true);"
+
+- name: demotion-ignores-an-unready-peer
+  rule: sb-5
+  what: writes stop while the peer is still comparing its data
+  story: 104
+  seeds: 2000
+  breaks: [I24]
+  edits:
+    - file: crates/core/src/replication/demotion.rs
+      find: "(!accepted.pending_comparison).then_some(DemotionReason::PeerComparing)"
+      put: "false.then_some(DemotionReason::PeerComparing)"
+
+- name: demotion-follows-a-read-only-peer
+  rule: sb-5
+  what: the channel is created before the peer is writable
+  story: 104
+  seeds: 2000
+  breaks: [I23]
+  edits:
+    - file: crates/core/src/replication/demotion.rs
+      find: "if !is_peer_writable {"
+      put: "if !is_peer_writable && false {"
+
+- name: demotion-follows-an-incomplete-peer
+  rule: sb-5
+  what: the channel is created although the peer lacks transactions
+  story: 104
+  seeds: 2000
+  breaks: [I23]
+  edits:
+    - file: crates/core/src/replication/demotion.rs
+      find: "(!only_here.is_empty()).then_some("
+      put: "false.then_some("
+
+- name: demotion-undone-by-a-stale-promotion
+  rule: sb-5
+  what: a promotion need not name the last demotion
+  story: 104
+  seeds: 2000
+  breaks: [I24]
+  edits:
+    - file: crates/core/src/replication/standby.rs
+      find: "if !observed.record.standby || unnamed_demotion(observed).is_some() {"
+      put: "if !observed.record.standby {"
+
+- name: demotion-id-forgotten
+  rule: sb-5
+  what: a promotion drops the handled IDs, so a stale request acts again
+  story: 104
+  seeds: 2000
+  breaks: [I24]
+  edits:
+    - file: crates/core/src/plan/standby.rs
+      find: "standby: false,"
+      put: "standby: false, demotion: crate::record::Demotion::default(),"
+
+- name: demotion-not-awaited
+  rule: sb-5
+  what: WhenDemoted promotes as soon as the source is read-only
+  story: 104
+  seeds: 2000
+  breaks: [I21]
+  edits:
+    - file: crates/core/src/replication/standby.rs
+      find: "link.is_demoted && is_lossless(accepted)"
+      put: "is_lossless(accepted)"
+
+- name: demotion-taken-over-by-a-lagging-peer
+  rule: sb-5
+  what: the peer takes over before it has every transaction
+  story: 104
+  seeds: 2000
+  breaks: [I22]
+  edits:
+    - file: crates/core/src/replication/source_state.rs
+      find: "has_everything && has_lasted("
+      put: "(has_everything || extra.is_empty()) && has_lasted("
 
 - name: orderly-stop-unchecked
   rule: section 13 (fact 5)

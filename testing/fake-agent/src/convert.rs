@@ -13,7 +13,7 @@ use katazuke_core::observed::{
     Agent, BinlogCoordinates, ClientAccess, Mysqld, ReceiverState, RelayLogDurability, Replication,
     RollbackMethod, Server, StoredRecord, Volume, Warmup,
 };
-use katazuke_core::record::{DurabilityLevel, Epoch, Member, Ordinal, Version};
+use katazuke_core::record::{Demotion, DurabilityLevel, Epoch, Member, Ordinal, Version};
 use sim::{CommandReply, ExternalCommand};
 use wire::{
     AgentState, BinlogPosition, Command, CommandOutcome, CommandRequest, RecordRevision,
@@ -111,6 +111,11 @@ fn stored_topology(
             watermark: topology.watermark.clone(),
             transition: topology.transition.clone(),
             standby: topology.standby,
+            demotion: wire::demotion::Demotion {
+                ids: topology.demotion.ids.clone(),
+                awaits_peer: topology.demotion.awaits_peer,
+                servers: topology.demotion.servers.clone(),
+            },
         },
     }))
 }
@@ -248,6 +253,7 @@ fn server(agent: &Agent, server: &Server, cluster: &str) -> wire::ServerState {
             Warmup::Done => wire::Warmup::Done,
         }),
         source: None,
+        peer_check: Some(wire::demotion::PeerCheck::default()),
     }
 }
 
@@ -331,6 +337,11 @@ fn command_topology(request: &CommandRequest) -> StoredTopology {
         watermark: topology.watermark,
         transition: topology.transition,
         standby: topology.standby,
+        demotion: Demotion {
+            ids: topology.demotion.ids,
+            awaits_peer: topology.demotion.awaits_peer,
+            servers: topology.demotion.servers,
+        },
     }
 }
 

@@ -72,10 +72,12 @@ impl Simulation {
         let server = self.process(id).and_then(Process::server);
         let is_freezing = server.is_some_and(Server::is_freezing);
         // The real operator awaits the reply. Queued repetitions would each block clients again.
-        if is_freezing
-            && self.workload.is_some()
-            && matches!(pending.command, AgentCommand::Freeze { .. })
-        {
+        let blocks_clients = if matches!(pending.command, AgentCommand::Open { .. }) {
+            pending.topology.demotion.awaits_peer
+        } else {
+            self.workload.is_some() && matches!(pending.command, AgentCommand::Freeze { .. })
+        };
+        if is_freezing && blocks_clients {
             return;
         }
         let busy = is_freezing || server.is_some_and(|server| server.fencing.is_some());

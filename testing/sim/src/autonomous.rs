@@ -219,7 +219,7 @@ impl Simulation {
             AutonomousStep::Open { k } => {
                 self.trace(|| format!("shop-{} enables writes autonomously", local.ordinal));
                 if matches!(
-                    self.enable_writes_at_version(id, topology.version, topology.epoch, *k),
+                    self.enable_writes_at_version(id, topology.version, topology.epoch, *k, None),
                     crate::agent::Outcome::Done
                 ) {
                     self.counters.increment("autonomous resumes");

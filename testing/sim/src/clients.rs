@@ -3,7 +3,7 @@
 
 use katazuke_core::record::Ordinal;
 
-use crate::disk::TransactionId;
+use crate::disk::{TransactionId, insert_gtid};
 use crate::event::Event;
 use crate::mysqld::CommitOrigin;
 use crate::world::Simulation;
@@ -69,6 +69,9 @@ impl Simulation {
     pub(crate) fn finish_client_write(&mut self, id: usize, tx: TransactionId) {
         if let Some(workload) = &mut self.workload {
             workload.written_at.insert(tx, self.now);
+        }
+        if let Some(peer) = &mut self.peer_cluster {
+            insert_gtid(&mut peer.client_writes, tx);
         }
         self.check_gtid_unique(tx);
         self.release(id);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use katazuke_core::Situation;
 
 /// Events that must occur at least once in a default run.
-pub const REQUIRED_COUNTERS: [&str; 82] = [
+pub const REQUIRED_COUNTERS: [&str; 90] = [
     "acknowledged writes",
     "writes to unblock waiting commits",
     "writes blocked by waiting commits",
@@ -69,6 +69,14 @@ pub const REQUIRED_COUNTERS: [&str; 82] = [
     "volume locked by a previous agent",
     "standbys promoted",
     "standby failovers",
+    "demotions (Planned)",
+    "demotions (StaleForce)",
+    "demotions (UnreadyPeer)",
+    "demotions (ForcedPeer)",
+    "moves back (MoveBack)",
+    "moves back (StaleDemote)",
+    "peers that lacked transactions",
+    "primaries changed during a demotion",
     "slow crash recoveries",
     "slow shutdowns",
     "long statements committed",

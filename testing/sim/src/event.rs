@@ -94,6 +94,8 @@ pub(crate) enum Event {
     Read,
     /// The external source of a standby commits, and its transactions are applied.
     Source,
+    /// The peer of a demotion replicates or commits.
+    PeerCluster,
     /// The primary's agent compares the instances.
     Compare,
     Fault(Fault),
@@ -204,6 +206,7 @@ impl Simulation {
             Event::Read => self.run_client_read(),
             Event::Compare => _ = self.compare_instances(),
             Event::Source => self.run_source(),
+            Event::PeerCluster => self.run_peer_cluster(),
             Event::Fault(fault) => self.inject_fault(fault),
             Event::Retry(work) => self.start_work(work),
             Event::NodeReturns(ordinal) => self.power_on_node(ordinal),

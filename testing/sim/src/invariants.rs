@@ -22,6 +22,7 @@
 //!   primary has exactly its transactions, with the same contents.
 //!
 //! `crate::in_use` and `crate::routing` have the availability invariants, and `crate::rows` those about rows.
+//! `crate::standby::demotion` has those about a move to another cluster.
 
 use std::collections::BTreeMap;
 
@@ -168,6 +169,11 @@ impl Simulation {
         let confirmed = self.acknowledged.union(&self.unacknowledged_commits);
         let source = self.source.as_ref().filter(|_| self.api.record.standby);
         let mut elsewhere = source.map(|it| it.committed.clone()).unwrap_or_default();
+        if let Some(peer) = &self.peer_cluster
+            && self.api.record.standby
+        {
+            elsewhere = peer.committed();
+        }
         for (number, process) in self.processes.iter().enumerate() {
             if number != id
                 && process.alive
@@ -262,6 +268,7 @@ impl Simulation {
                 ),
             );
         }
+        self.check_role_change(&now, next);
         self.count_record_change(&now, next);
         self.count_routine_use(&now, next);
         self.count_failover_start(next);
@@ -286,6 +293,9 @@ impl Simulation {
             self.exempt_from_invariants(&gone);
             if let Some(source) = &mut self.source {
                 source.is_loss_accepted = true;
+            }
+            if let Some(peer) = &mut self.peer_cluster {
+                peer.is_loss_accepted = true;
             }
         }
         let moved = now.primary != next.primary

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use gtid::{GtidSet, Uuid};
 use katazuke_core::observed::{
-    BinlogCoordinates, ClientAccess, Findings, Mysqld as ObservedMysqld, ReceiverState,
+    BinlogCoordinates, ClientAccess, Findings, Mysqld as ObservedMysqld, PeerCheck, ReceiverState,
     RelayLogDurability, Replication, ReplicationError, Server as ObservedServer, SourceLink,
     Volume as ObservedVolume,
 };
@@ -66,6 +66,8 @@ pub(crate) enum AfterFreeze {
     Answer(crate::agent::ReplyTarget),
     /// Shut down cleanly, or with SIGKILL after the timeout.
     Shutdown(Option<crate::agent::ReplyTarget>),
+    /// Stay open as a standby primary, and reply to the `Open` command.
+    Standby(crate::agent::ReplyTarget),
     /// No further action was requested.
     Nothing,
 }
@@ -120,6 +122,7 @@ pub(crate) struct Server {
     pub(crate) app_ready: bool,
     /// Set while open as a standby primary.
     pub(crate) source: Option<SourceLink>,
+    pub(crate) peer_check: PeerCheck,
     /// Replication accounts that are not locked.
     pub(crate) peers: BTreeSet<Ordinal>,
     /// `sync_relay_log` is 1.
@@ -163,6 +166,7 @@ impl Server {
             fencing: None,
             app_ready: false,
             source: None,
+            peer_check: PeerCheck::default(),
             peers: BTreeSet::new(),
             fsyncs: level == DurabilityLevel::Fsynced,
             received_before: data.received(),
@@ -400,6 +404,7 @@ pub(crate) fn query_variables(server: &Server, data: &DataDir, as_of: Version) -
         donating: server.activity.donating_until.is_some(),
         warmup: server.activity.warmup,
         source: server.source.clone(),
+        peer_check: Some(server.peer_check.clone()),
         unlocked_accounts: Some(server.peers.clone()),
     }
 }

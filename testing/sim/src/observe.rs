@@ -44,6 +44,7 @@ impl Simulation {
             .into_iter()
             .map(|ordinal| (ordinal, self.observe_instance(operator, ordinal, &record)))
             .collect();
+        let (move_request, demotion_id) = self.move_request().unzip();
         Observed {
             cluster: "shop".to_owned(),
             namespace: "db".to_owned(),
@@ -59,7 +60,8 @@ impl Simulation {
                 keep_old_volume_seconds: 0,
                 keep_archive_seconds: 0,
                 adopts: false,
-                source: self.source.as_ref().map(|source| source.request),
+                source: self.source.as_ref().map(|it| it.request).or(move_request),
+                demotion_id: demotion_id.flatten(),
                 mode: OperatingMode::Run,
             },
             deferred: DeferredChanges::default(),

@@ -10,6 +10,7 @@ use crate::agent_config::AgentConfig;
 use crate::catalogue::Scenario;
 use crate::coverage::EventCounters;
 use crate::in_use::Profile;
+use crate::standby::demotion::has_demotion;
 use crate::world::{ClusterConfig, Simulation};
 
 const BOOTSTRAP_TIMEOUT_MS: u64 = 60_000;
@@ -182,6 +183,9 @@ fn simulate(case: &RunConfig) -> RunOutcome {
         world.counters = EventCounters::default();
     }
     world.plan_faults(profile.fault_phase_ms(), case);
+    if case.scenario.is_none() && case.story.is_none() && has_demotion(seed) {
+        world.add_peer_cluster(seed, profile.fault_phase_ms());
+    }
     run_faults_and_recovery(&mut world, seed, profile.fault_phase_ms())
 }
 
@@ -289,7 +293,7 @@ fn run_until_stable(world: &mut Simulation, until: u64, quiet: u64) -> bool {
             .last
             .as_ref()
             .is_some_and(|last| last.situation == Situation::Healthy);
-        if settled && healthy {
+        if settled && healthy && world.is_move_finished() {
             return true;
         }
     }

@@ -5,8 +5,11 @@ use katazuke_core::record::DurabilityLevel;
 
 use crate::run::RunConfig;
 use crate::shrink::{Counterexample, shrink};
+use crate::standby::demotion::has_demotion;
 
 const BATCH_SIZE: u64 = 16;
+/// Skips the seeds without a demotion, and leaves the others unchanged.
+const DEMOTION_STORY: u32 = 104;
 
 /// The seeds to run and the invariants to look for.
 #[derive(Debug, Clone, Default)]
@@ -64,7 +67,7 @@ fn run_config(options: &SearchOptions, seed: u64) -> RunConfig {
     RunConfig {
         replicas: options.replicas,
         acknowledge: options.acknowledge,
-        story: options.story,
+        story: options.story.filter(|it| *it != DEMOTION_STORY),
         ..RunConfig::from_seed(seed)
     }
 }
@@ -79,6 +82,7 @@ fn run_batch(options: &SearchOptions, from: u64, count: u64, threads: u64) -> Ve
     let some = |part: u64| {
         let seeds = (from..from + count).filter(move |seed| seed % threads == part);
         seeds
+            .filter(|seed| options.story != Some(DEMOTION_STORY) || has_demotion(*seed))
             .filter_map(|seed| {
                 let end = run_config(options, seed).run().end;
                 Some((seed, end.violated_invariant()?.to_owned()))

@@ -1,9 +1,12 @@
 //! Models making a server read-only and shutting it down cleanly.
 
+use katazuke_core::observed::SourceState;
+
 use crate::agent::{Outcome, ReplyTarget};
 use crate::disk::gtid_set;
 use crate::event::{DeferredStep, Event};
 use crate::mysqld::{AfterFreeze, CommitOrigin, Mysqld, PendingFreeze};
+use crate::standby;
 use crate::world::Simulation;
 
 const READ_ONLY_TIMEOUT_MS: u64 = 5_000;
@@ -50,7 +53,18 @@ impl Simulation {
         }
         match then {
             AfterFreeze::Nothing => {}
-            AfterFreeze::Answer(reply_to) => self.reply_to_freeze(id, &reply_to, may),
+            AfterFreeze::Standby(reply_to) if may => {
+                // In the model, a standby primary is open, and its source excludes clients.
+                server.read_only = false;
+                server.offline = false;
+                server.source = Some(standby::link(SourceState::Connecting));
+                self.trace(|| format!("shop-{} is demoted", reply_to.ordinal));
+                self.mark_applied(id, reply_to.version);
+                self.send_reply(&reply_to, id);
+            }
+            AfterFreeze::Answer(reply_to) | AfterFreeze::Standby(reply_to) => {
+                self.reply_to_freeze(id, &reply_to, may);
+            }
             AfterFreeze::Shutdown(reply_to) => {
                 if may {
                     self.record_orderly_stop(id);

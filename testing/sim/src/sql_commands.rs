@@ -4,11 +4,13 @@ use gtid::{GtidSet, Uuid};
 use katazuke_core::observed::{ReadPolicy, ReceiverState, SourceState};
 use katazuke_core::record::{Epoch, Ordinal, Version};
 
-use crate::agent::{Outcome, PendingCommand};
+use crate::agent::{Outcome, PendingCommand, ReplyTarget};
 use crate::disk::SourceConfig;
-use crate::mysqld::CommitOrigin;
+use crate::mysqld::{AfterFreeze, CommitOrigin};
 use crate::standby;
 use crate::world::Simulation;
+
+const DEMOTION_TIMEOUT_MS: u64 = 1_500;
 
 impl Simulation {
     pub(crate) fn start_applier(&mut self, id: usize) -> Outcome {
@@ -205,7 +207,8 @@ impl Simulation {
     }
 
     pub(crate) fn enable_writes(&mut self, pending: &PendingCommand, k: u32) -> Outcome {
-        self.enable_writes_at_version(pending.process, pending.reply_to.version, pending.epoch, k)
+        let (id, reply_to) = (pending.process, &pending.reply_to);
+        self.enable_writes_at_version(id, reply_to.version, pending.epoch, k, Some(reply_to))
     }
 
     /// Shared by the command and by autonomous resume, which uses the last known version.
@@ -215,6 +218,7 @@ impl Simulation {
         version: Version,
         epoch: Epoch,
         k: u32,
+        reply_to: Option<&ReplyTarget>,
     ) -> Outcome {
         if self.is_self_fenced(id, version) {
             return Outcome::Refused("the instance is self-fenced".to_owned());
@@ -244,6 +248,14 @@ impl Simulation {
         let Some((server, data)) = self.server_and_data(id) else {
             return Outcome::Failed;
         };
+        let stops_writes = is_standby && !first && server.source.is_none();
+        if let Some(reply_to) = reply_to.filter(|_| stops_writes) {
+            if server.activity.statement.is_some() {
+                return Outcome::Refused("a long statement is running".to_owned());
+            }
+            let then = AfterFreeze::Standby(reply_to.clone());
+            return self.begin_freeze(id, then, DEMOTION_TIMEOUT_MS);
+        }
         let admits_clients = !is_standby && (first || server.source.is_some());
         let executed = server.executed(data);
         let link = server.source.take();

@@ -93,6 +93,8 @@ pub(crate) struct Simulation {
     pub(crate) external: Option<crate::external::ExternalOperator>,
     /// `spec.source`.
     pub(crate) source: Option<crate::standby::ExternalSource>,
+    /// The cluster to which the writes move.
+    pub(crate) peer_cluster: Option<crate::standby::demotion::PeerCluster>,
     pub(crate) rows: crate::rows::RowModel,
 }
 
@@ -138,6 +140,7 @@ impl Simulation {
             last: None,
             external: None,
             source: None,
+            peer_cluster: None,
             rows: crate::rows::RowModel::default(),
         };
         for operator in 0..2 {

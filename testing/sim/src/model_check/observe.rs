@@ -38,6 +38,7 @@ impl ModelState {
                 keep_archive_seconds: 0,
                 adopts: false,
                 source: None,
+                demotion_id: None,
                 mode: OperatingMode::Run,
                 when_short: ReplicaShortagePolicy::Block,
                 reads: ReadPolicy::Strict,
@@ -197,6 +198,7 @@ impl ModelState {
             donating: false,
             warmup: None,
             source: None,
+            peer_check: None,
             unlocked_accounts: Some(
                 (0..NODE_COUNT)
                     .filter(|n| server.peers & (1 << n) != 0)

@@ -1,6 +1,7 @@
 //! Models the external source of a standby cluster and the agent's monitor of it, and checks the
 //! promotion (section 18).
 
+pub(crate) mod demotion;
 mod server;
 
 use std::collections::BTreeMap;
@@ -197,6 +198,7 @@ impl ExternalSource {
         Sample {
             at: Duration::from_millis(now),
             executed,
+            own_servers: Vec::new(),
             channel: Some(Channel {
                 source: Some(source.uuid),
                 is_receiving: true,
@@ -245,7 +247,10 @@ impl Simulation {
         let at = side_rng.u64(30_000..75_000);
         let read_only_at = match request {
             SourceRequest::Promote(_) => at + side_rng.u64(0..5_000),
-            SourceRequest::Follow | SourceRequest::ForcePromote => u64::MAX,
+            SourceRequest::Follow
+            | SourceRequest::ForcePromote
+            | SourceRequest::PromoteWhenDemoted(_)
+            | SourceRequest::Demote(_) => u64::MAX,
         };
         let incident = INCIDENTS
             .get(side_rng.usize(0..8))
@@ -357,5 +362,6 @@ pub(crate) fn link(state: SourceState) -> SourceLink {
         comparison: None,
         upstream: None,
         writers: Writers::Nobody,
+        is_demoted: false,
     }
 }

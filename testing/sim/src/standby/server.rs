@@ -20,7 +20,7 @@ pub(super) fn witness(times: &CommitTimes, tx: TransactionId) -> Option<Witness>
 
 #[derive(Debug, Clone)]
 pub(super) struct SourceServer {
-    uuid: Uuid,
+    pub(super) uuid: Uuid,
     /// A restart closes all connections.
     pub(super) started_at: u64,
     pub(super) log: CommitTimes,
