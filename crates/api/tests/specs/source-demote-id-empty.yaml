@@ -1,0 +1,9 @@
+# refused: must be a request ID
+# at: spec.source.demote
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  source: {host: west.example.com, secretName: west, demote: ""}

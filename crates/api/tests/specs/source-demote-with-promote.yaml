@@ -1,0 +1,9 @@
+# refused: demote and promote exclude each other
+# at: spec.source
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  source: {host: west.example.com, secretName: west, demote: m1, promote: Force}
