@@ -1,6 +1,7 @@
 //! The I/O interface of the subcommands. Tests substitute an implementation backed by fixtures.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
 use api::{GameDay, GameDayRun, MySQLBackup, MySQLCluster};
@@ -113,6 +114,9 @@ impl ResourceKind {
 pub trait Backend {
     /// The API client, for commands that watch or that change many kinds of objects.
     fn client(&self) -> kube::Client;
+
+    /// The API client of another context in the kubeconfig.
+    fn client_for_context(&self, kubeconfig: Option<&Path>, context: &str) -> Result<kube::Client, PluginError>;
 
     fn get_cluster(
         &self,

@@ -37,6 +37,8 @@ pub enum OutputFormat {
     Text,
     /// Machine-readable JSON
     Json,
+    /// Text, with the MySQL and agent versions in a list of clusters
+    Wide,
 }
 
 /// Top-level subcommands.
@@ -151,6 +153,8 @@ pub enum Command {
     Compare(crate::compare::CompareArgs),
     /// End a standby's replication from spec.source and enable writes
     Promote(crate::promote::PromoteArgs),
+    /// Move the writes to a cluster's standby, and make the cluster a standby without a copy
+    Move(crate::move_writes::MoveArgs),
     /// Pause reconciliation of a cluster, including automatic failover
     Pause {
         /// Name of the MySQLCluster

@@ -14,7 +14,7 @@ use crate::pause::PauseState::{Active, Paused};
 use crate::text::{ColorMode, context_reminder, shell_word};
 use crate::{
     adopt, backup, compare, credential, dashboard, delete, explain, fence, fleet, game_day, import,
-    logs, maintenance, mysql, pause, promote, rebuild, report, restart, restore, rolled_back,
+    logs, maintenance, move_writes, mysql, pause, promote, rebuild, report, restart, restore, rolled_back,
     status, switchover, timeline, top, topology,
 };
 
@@ -30,9 +30,12 @@ pub struct Invocation<'a> {
 impl Invocation<'_> {
     /// Keeps a suggested command in this context. It is empty or starts with a space.
     pub(crate) fn context_option(&self) -> String {
+        self.option_for_context(self.cli.context.as_deref())
+    }
+
+    pub(crate) fn option_for_context(&self, context: Option<&str>) -> String {
         let file = self.cli.kubeconfig.as_deref();
         let file = file.map(|it| format!(" --kubeconfig {}", shell_word(&it.to_string_lossy())));
-        let context = self.cli.context.as_deref();
         let context = context.map(|it| format!(" --context {}", shell_word(it)));
         file.into_iter().chain(context).collect()
     }
@@ -140,6 +143,7 @@ pub async fn run(
         }
         Command::Compare(args) => compare::run(invocation, backend, out, args).await,
         Command::Promote(args) => Box::pin(promote::run(invocation, backend, out, args)).await,
+        Command::Move(args) => Box::pin(move_writes::run(invocation, backend, out, args)).await,
         Command::Restart { cluster } => restart::run(invocation, backend, out, cluster).await,
         Command::Maintenance(args) => maintenance::run(invocation, backend, out, args).await,
         Command::Pause { cluster } => pause::run(invocation, backend, out, cluster, Paused).await,

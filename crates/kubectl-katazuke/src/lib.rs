@@ -16,6 +16,7 @@ mod compare;
 mod credential;
 mod dashboard;
 mod delete;
+mod demotion;
 mod error;
 pub mod exit;
 mod explain;
@@ -28,6 +29,7 @@ mod job;
 mod kubernetes;
 mod logs;
 mod maintenance;
+mod move_writes;
 mod mysql;
 mod objects;
 mod operator_namespace;
@@ -94,7 +96,7 @@ async fn connect_and_run(cli: &Cli) -> Result<ExitStatus, PluginError> {
     if let cli::Command::Completion { shell } = cli.command {
         return command::print_completion(shell, &mut stdout).await;
     }
-    let (backend, namespace) = kubernetes::connect(cli)?;
+    let (backend, namespace) = kubernetes::connect(cli.kubeconfig.as_deref(), cli.context.as_deref())?;
     let invocation = command::Invocation {
         cli,
         namespace: cli.namespace.clone().unwrap_or(namespace),

@@ -43,6 +43,15 @@ impl StepError {
         failures < FAILURES_MAX
     }
 
+    /// Names the cluster, for a command that works on several.
+    pub(crate) fn about(self, cluster: &str) -> Self {
+        let named = |it: &PluginError| PluginError::new(it.exit_status(), format!("{cluster}: {it}"));
+        match self {
+            Self::Transient(error) => Self::Transient(named(&error)),
+            Self::Final(error) => Self::Final(named(&error)),
+        }
+    }
+
     /// Adds the state in which a final error leaves the cluster.
     pub(crate) fn with_impact(self, impact: &str) -> Self {
         let Self::Final(error) = self else {

@@ -5,12 +5,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use api::{MySQLCluster, PromotionPolicy, PromotionRisk, SourcePhase};
 use clap::Args;
 use kube::ResourceExt;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::io::AsyncWrite;
 
 use crate::PluginError;
 use crate::backend::Backend;
 use crate::command::Invocation;
+use crate::demotion::{awaits_peer, last_demotion, pending_demotion, pending_promotion};
 use crate::exit::ExitStatus;
 use crate::progress::{Progress, follow_with, print_progress};
 use crate::status::find_condition;
@@ -24,9 +25,9 @@ const READ_ONLY_POLLS_MAX: u32 = 2;
 pub struct PromoteArgs {
     /// Name of the MySQLCluster
     cluster: String,
-    /// Accept a risk, but keep all other checks. IncompleteComparison: objects that were not
-    /// compared may differ. PossibleWrites: later writes of the source's privileged accounts are
-    /// permanently lost
+    /// Accept a risk, but keep all other checks. PendingComparison, IncompleteComparison: what was
+    /// not compared may differ. PossibleWrites: later writes of the source's privileged accounts
+    /// are permanently lost
     #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = parse_risk, conflicts_with = "force")]
     accept: Vec<PromotionRisk>,
     /// Promote even if the source is writable, unreachable or diverged. Transactions that the
@@ -38,8 +39,8 @@ pub struct PromoteArgs {
     yes: bool,
 }
 
-fn parse_risk(text: &str) -> Result<PromotionRisk, &'static str> {
-    serde_json::from_value(json!(text)).or(Err("expected IncompleteComparison or PossibleWrites"))
+pub(crate) fn parse_risk(text: &str) -> Result<PromotionRisk, &'static str> {
+    serde_json::from_value(json!(text)).or(Err("expected PendingComparison, IncompleteComparison or PossibleWrites"))
 }
 
 pub(crate) async fn run(
@@ -67,14 +68,13 @@ pub(crate) async fn run(
     }
     // The acceptance is set and removed with the request, so that it does not cover a later one.
     let source_patch = |policy: Option<PromotionPolicy>, risks: &[PromotionRisk]| {
-        let source = if accepted_risks(&resource) == declared {
-            json!({"promote": policy})
-        } else {
-            json!({"promote": policy, "accept": (!risks.is_empty()).then_some(risks)})
-        };
+        let mut source = request_fields(&resource, policy);
+        if accepted_risks(&resource) != declared {
+            source["accept"] = json!((!risks.is_empty()).then_some(risks));
+        }
         json!({"spec": {"source": source}})
     };
-    let refuse = |message: String| match policy(&resource) {
+    let refuse = |message: String| match pending_promotion(&resource) {
         Some(_) => PluginError::refused(format!(
             "{message} spec.source.promote is still set, so the promotion starts as soon as it is \
              possible. Remove that field to cancel it."
@@ -97,27 +97,43 @@ pub(crate) async fn run(
         progress(resource, &options)
     };
     let result = follow_with(invocation, backend, out, &resource, observe, &read).await;
+    // This command never sets WhenDemoted, which belongs to a move.
+    let is_own = |policy: PromotionPolicy| policy != PromotionPolicy::WhenDemoted;
     // A field of another manager would keep server-side apply from removing `spec.source`.
-    if is_withdrawn.into_inner() || (result.is_ok() && policy(&read().await?).is_some()) {
+    if is_withdrawn.into_inner() || (result.is_ok() && policy(&read().await?).is_some_and(is_own)) {
         let patch = source_patch(None, &declared);
         backend.patch_cluster(target, &patch).await?;
     }
     result
 }
 
-fn policy(resource: &MySQLCluster) -> Option<PromotionPolicy> {
+/// Sets or removes the request. It names the last demotion, because the user asks now. A leftover
+/// `promoteAfter` would let an old `promote` in a manifest act.
+fn request_fields(resource: &MySQLCluster, policy: Option<PromotionPolicy>) -> Value {
+    let mut fields = json!({"promote": policy});
+    if let Some(id) = last_demotion(resource) {
+        fields["promoteAfter"] = json!(policy.and(Some(id)));
+    }
+    let source = resource.spec.source.as_ref();
+    if policy.is_some() && source.is_some_and(|it| it.demote.is_some()) {
+        fields["demote"] = Value::Null;
+    }
+    fields
+}
+
+pub(crate) fn policy(resource: &MySQLCluster) -> Option<PromotionPolicy> {
     resource.spec.source.as_ref()?.promote
 }
 
-fn accepted_risks(resource: &MySQLCluster) -> &[PromotionRisk] {
+pub(crate) fn accepted_risks(resource: &MySQLCluster) -> &[PromotionRisk] {
     resource.spec.source.as_ref().map_or(&[], |it| &it.accept)
 }
 
-fn phase(resource: &MySQLCluster) -> Option<SourcePhase> {
+pub(crate) fn phase(resource: &MySQLCluster) -> Option<SourcePhase> {
     Some(resource.status.as_ref()?.source.as_ref()?.phase)
 }
 
-fn status_message(resource: &MySQLCluster) -> String {
+pub(crate) fn status_message(resource: &MySQLCluster) -> String {
     let why = resource.status.as_ref().and_then(|it| it.why.as_deref());
     printable(why.unwrap_or("Waiting for the operator."))
 }
@@ -136,13 +152,25 @@ fn check(
     let why = status_message(resource);
     let force = "To promote without the source, at the risk of data loss, add --force.";
     let obstacle = condition_obstacle(resource, options);
-    match phase(resource) {
+    let move_command = format!("kubectl katazuke move {name} --to-context CONTEXT {options}");
+    let cancel = format!("To cancel the move safely, run {move_command} --cancel.");
+    // The phase can be older than the request.
+    let pending = pending_demotion(resource).map(|_| SourcePhase::DemotionPending);
+    match pending.or(phase(resource)) {
+        Some(SourcePhase::DemotionPending) => Err(format!(
+            "{name} is not a standby yet: its demotion is pending. {cancel}"
+        )),
         Some(SourcePhase::Promoting | SourcePhase::Promoted) => Ok(None),
         _ if resource.spec.paused || resource.spec.offline => Err(format!(
             "{name} cannot be promoted while spec.paused or spec.offline is set"
         )),
         None | Some(SourcePhase::Seeding) => Err(format!("{name} has no data yet. {why}")),
         Some(_) if args.force && args.yes => Ok(Some(PromotionPolicy::Force)),
+        Some(_) if args.force && awaits_peer(resource) => Err(format!(
+            "WARNING: {name} is demoted, and {host} may be promoted already or at any moment. A \
+             forced promotion can leave two writable clusters, whose data diverges. {cancel} \
+             Nothing was changed. To proceed anyway, add --yes."
+        )),
         Some(_) if args.force => Err(format!(
             "WARNING: A forced promotion permanently loses the transactions that {name} has not \
              received from {host}, and cannot be undone. If that server still accepts writes, the \
@@ -161,9 +189,12 @@ fn check(
         }
         Some(SourcePhase::Following) => Err(format!(
             "{name} was not promoted, because its source {host} can still commit transactions. On \
-             the source, run SET GLOBAL super_read_only=ON. If it is a MySQLCluster, first \
-             run kubectl katazuke pause on it. On a managed service, set the parameter read_only \
-             instead. Then repeat this command."
+             the source, run SET GLOBAL super_read_only=ON. On a managed service, set the parameter \
+             read_only instead. Then repeat this command. If the source is a MySQLCluster, run \
+             kubectl katazuke move on it, which replaces both steps."
+        )),
+        Some(SourcePhase::Demoting | SourcePhase::Demoted) => Err(format!(
+            "{name} was not promoted, because its writes are moving to {host}. {cancel}"
         )),
         Some(SourcePhase::Waiting | SourcePhase::Connecting) => Err(format!(
             "{name} is not replicating from its source yet. {why}"
@@ -178,6 +209,7 @@ fn check(
 fn condition_obstacle(resource: &MySQLCluster, options: &str) -> Option<String> {
     let is_writable = phase(resource) == Some(SourcePhase::Following);
     let pending = condition_message(resource, "SourceMatches", "Unknown")
+        .filter(|_| !accepted_risks(resource).contains(&PromotionRisk::PendingComparison))
         .filter(|_| {
             is_writable && risk_message(resource, PromotionRisk::IncompleteComparison).is_none()
         })
@@ -192,7 +224,7 @@ fn condition_obstacle(resource: &MySQLCluster, options: &str) -> Option<String> 
 }
 
 /// An obstacle that waiting would not remove.
-fn lasting_obstacle(resource: &MySQLCluster, options: &str) -> Option<String> {
+pub(crate) fn lasting_obstacle(resource: &MySQLCluster, options: &str) -> Option<String> {
     let name = resource.name_any();
     let different = condition_message(resource, "SourceMatches", "False").map(|result| {
         format!(
@@ -220,10 +252,13 @@ fn open_risks(resource: &MySQLCluster) -> Option<String> {
     (!messages.is_empty()).then(|| messages.join(" "))
 }
 
-fn risk_message(resource: &MySQLCluster, risk: PromotionRisk) -> Option<String> {
+pub(crate) fn risk_message(resource: &MySQLCluster, risk: PromotionRisk) -> Option<String> {
     let condition = match risk {
         PromotionRisk::IncompleteComparison => find_condition(resource, "SourceMatches")
             .filter(|it| ["Incomplete", "NotCompared"].contains(&it.reason.as_str())),
+        PromotionRisk::PendingComparison => {
+            find_condition(resource, "SourceMatches").filter(|it| it.reason == "Pending")
+        }
         PromotionRisk::PossibleWrites => {
             find_condition(resource, "SourceWritesStopped").filter(|it| it.status != "True")
         }
@@ -322,6 +357,43 @@ mod tests {
                 assert_eq!(condition_obstacle(&resource, ""), expected, "{reason}");
             }
         }
+    }
+
+    #[test]
+    fn an_accepted_pending_comparison_is_no_obstacle() {
+        let mut resource = standby("Following", "SourceMatches", "Unknown");
+        resource.spec.source.as_mut().unwrap().accept = vec![PromotionRisk::PendingComparison];
+        assert_eq!(condition_obstacle(&resource, ""), None);
+    }
+
+    #[test]
+    fn a_demoted_cluster_needs_force_and_the_id_of_its_demotion() {
+        let mut resource = standby("Demoted", "Ready", "False");
+        resource.spec.source.as_mut().unwrap().demote = Some("m2".to_owned());
+        let record = json!({
+            "version": 1, "epoch": 1, "k": 0, "acknowledge": "Received", "standby": true,
+            "demotion": {"ids": ["m1", "m2"], "awaitsPeer": true},
+        });
+        resource.status.as_mut().unwrap().ha = serde_json::from_value(record).unwrap();
+        for force in [false, true] {
+            let args = PromoteArgs {
+                cluster: "shop".to_owned(),
+                accept: Vec::new(),
+                force,
+                yes: false,
+            };
+            let refusal = check(&resource, &args, "").unwrap_err();
+            assert!(refusal.contains("--cancel"), "{refusal}");
+            assert_eq!(refusal.contains("two writable clusters"), force);
+        }
+        assert_eq!(
+            [Some(PromotionPolicy::Force), None].map(|it| request_fields(&resource, it)),
+            [
+                json!({"promote": "Force", "promoteAfter": "m2", "demote": null}),
+                json!({"promote": null, "promoteAfter": null}),
+            ]
+        );
+        assert!(decide("DemotionPending", true, true).is_err());
     }
 
     #[test]

@@ -8,6 +8,7 @@ mod baseline;
 mod fake_backend;
 mod former;
 mod import;
+mod move_writes;
 mod replace;
 mod search;
 

@@ -11,6 +11,7 @@ use maud::{Markup, html};
 use super::axis::Axis;
 use super::backups;
 use super::layout::{badge, banner, command, problem, time};
+use crate::demotion::{last_demotion, pending_demotion};
 use crate::fleet::feed::Feed;
 use crate::fleet::problem::Level;
 use crate::fleet::runbook::Runbook;
@@ -137,10 +138,11 @@ fn migration(cluster: &MySQLCluster, status: &MySQLClusterStatus) -> Markup {
         }
         @if let Some((spec, source)) = cluster.spec.source.as_ref().zip(status.source.as_ref()) {
             @let (step, level) = migration_step(source.phase);
+            @let first = first_step(cluster);
             section #migration {
                 h2 { "Migration from " (spec.host) ":" (spec.port) }
                 ol.steps {
-                    @for (index, title) in ["Copy", "Replicate", "Catch up", "Promote"].into_iter().enumerate() {
+                    @for (index, title) in [first, "Replicate", "Catch up", "Promote"].into_iter().enumerate() {
                         @let level = if index < step { Level::Ok } else { level };
                         li class=[(index <= step).then_some(level)] aria-current=[(index == step).then_some("step")] { (title) }
                     }
@@ -156,10 +158,17 @@ fn migration(cluster: &MySQLCluster, status: &MySQLClusterStatus) -> Markup {
     }
 }
 
+/// A demoted cluster becomes a standby without a copy.
+fn first_step(cluster: &MySQLCluster) -> &'static str {
+    let id = pending_demotion(cluster).or(last_demotion(cluster));
+    if id.is_some() { "Demote" } else { "Copy" }
+}
+
 /// The index and the level of the current step.
 fn migration_step(phase: SourcePhase) -> (usize, Level) {
     match phase {
-        SourcePhase::Seeding => (0, Level::Notice),
+        SourcePhase::Seeding | SourcePhase::DemotionPending | SourcePhase::Demoting => (0, Level::Notice),
+        SourcePhase::Demoted => (0, Level::Warning),
         SourcePhase::Waiting | SourcePhase::Connecting | SourcePhase::Following => {
             (1, Level::Notice)
         }

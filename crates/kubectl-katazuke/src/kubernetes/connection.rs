@@ -1,6 +1,7 @@
 //! Connects to the API server, and describes failures without revealing credentials.
 
 use std::error::Error;
+use std::path::Path;
 
 use kube::client::{AuthError, RustlsTlsError};
 use kube::config::KubeconfigError;
@@ -8,12 +9,11 @@ use kube::{Client, Config};
 
 use super::KubernetesBackend;
 use crate::PluginError;
-use crate::cli::Cli;
 use crate::text::printable;
 
 /// Returns the backend and the context's default namespace.
-pub(crate) fn connect(cli: &Cli) -> Result<(KubernetesBackend, String), PluginError> {
-    let config = load_config(cli)?;
+pub(crate) fn connect(path: Option<&Path>, context: Option<&str>) -> Result<(KubernetesBackend, String), PluginError> {
+    let config = load_config(path, context)?;
     // `kube` would ignore the credentials.
     if let Some(proxy) = &config.proxy_url
         && proxy.scheme_str() == Some("socks5")
@@ -31,8 +31,8 @@ pub(crate) fn connect(cli: &Cli) -> Result<(KubernetesBackend, String), PluginEr
     Ok((KubernetesBackend(client), namespace))
 }
 
-fn load_config(cli: &Cli) -> Result<Config, PluginError> {
-    let file = kubeconfig::read(cli.kubeconfig.as_deref())
+fn load_config(path: Option<&Path>, context: Option<&str>) -> Result<Config, PluginError> {
+    let file = kubeconfig::read(path)
         .map_err(|error| PluginError::failed(error.to_string()))?;
     let failed = |error: &(dyn Error + 'static)| {
         PluginError::failed(format!(
@@ -41,18 +41,18 @@ fn load_config(cli: &Cli) -> Result<Config, PluginError> {
         ))
     };
     let is_in_pod = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
-    if cli.context.is_some() || file.current_context.is_some() {
-        kubeconfig::load(&file, cli.context.as_deref()).map_err(|error| {
+    if context.is_some() || file.current_context.is_some() {
+        kubeconfig::load(&file, context).map_err(|error| {
             if let KubeconfigError::LoadContext(name) = &error {
                 PluginError::failed(format!("the kubeconfig has no context {name:?}"))
             } else {
                 failed(&error)
             }
         })
-    } else if is_in_pod && cli.kubeconfig.is_none() {
+    } else if is_in_pod && path.is_none() {
         Config::incluster().map_err(|error| failed(&error))
     } else {
-        let paths = kubeconfig::paths(cli.kubeconfig.as_deref());
+        let paths = kubeconfig::paths(path);
         let paths: Vec<_> = paths.iter().map(|it| it.to_string_lossy()).collect();
         Err(PluginError::failed(format!(
             "no kubeconfig context is selected in {}. Check that the file exists, and pass \

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::fs::OpenOptions;
 use std::io::{IsTerminal, Write};
 use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
 use std::time::Duration;
 
 use api::{GameDay, GameDayRun, MySQLBackup, MySQLCluster};
@@ -123,6 +124,10 @@ where
 impl Backend for KubernetesBackend {
     fn client(&self) -> Client {
         self.0.clone()
+    }
+
+    fn client_for_context(&self, kubeconfig: Option<&Path>, context: &str) -> Result<Client, PluginError> {
+        connect(kubeconfig, Some(context)).map(|(backend, _)| backend.0)
     }
 
     async fn get_cluster(&self, target: NamespacedName<'_>) -> Result<MySQLCluster, PluginError> {

@@ -40,6 +40,8 @@ fn fixture_path(name: &str) -> PathBuf {
 pub(crate) struct FakeBackend {
     /// For commands that use the API client.
     pub(crate) client: Option<kube::Client>,
+    /// The API clients of other kubeconfig contexts.
+    pub(crate) contexts: BTreeMap<&'static str, kube::Client>,
     pub(crate) patches: RefCell<Vec<Value>>,
     pub(crate) dropped: RefCell<Vec<String>>,
     pub(crate) deleted: RefCell<Vec<String>>,
@@ -70,6 +72,10 @@ pub(crate) struct FakeBackend {
 impl Backend for FakeBackend {
     fn client(&self) -> kube::Client {
         self.client.clone().unwrap()
+    }
+
+    fn client_for_context(&self, _kubeconfig: Option<&Path>, context: &str) -> Result<kube::Client, PluginError> {
+        Ok(self.contexts.get(context).unwrap().clone())
     }
 
     async fn get_cluster(&self, target: NamespacedName<'_>) -> Result<MySQLCluster, PluginError> {

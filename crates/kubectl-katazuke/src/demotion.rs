@@ -1,0 +1,38 @@
+//! Reads a cluster's demotions, and which request in `spec.source` can still act (sb-5).
+
+use api::{DemotionRecord, HaRecord, MySQLCluster, PromotionPolicy};
+
+pub(crate) fn ha_record(cluster: &MySQLCluster) -> Option<&HaRecord> {
+    cluster.status.as_ref()?.ha.as_ref()
+}
+
+fn demotions(cluster: &MySQLCluster) -> Option<&DemotionRecord> {
+    ha_record(cluster)?.demotion.as_ref()
+}
+
+pub(crate) fn is_standby(cluster: &MySQLCluster) -> bool {
+    ha_record(cluster).is_some_and(|it| it.standby)
+}
+
+/// Whether the cluster is demoted and has not replicated since.
+pub(crate) fn awaits_peer(cluster: &MySQLCluster) -> bool {
+    demotions(cluster).is_some_and(|it| it.awaits_peer)
+}
+
+pub(crate) fn last_demotion(cluster: &MySQLCluster) -> Option<&String> {
+    demotions(cluster)?.ids.last()
+}
+
+/// The ID of a demotion that is requested, but not yet recorded.
+pub(crate) fn pending_demotion(cluster: &MySQLCluster) -> Option<&String> {
+    let id = cluster.spec.source.as_ref()?.demote.as_ref()?;
+    let is_used = demotions(cluster).is_some_and(|it| it.ids.contains(id));
+    (!is_used && !is_standby(cluster)).then_some(id)
+}
+
+/// A standby's `spec.source.promote`, unless the operator ignores it.
+pub(crate) fn pending_promotion(cluster: &MySQLCluster) -> Option<PromotionPolicy> {
+    let source = cluster.spec.source.as_ref()?;
+    let is_named = last_demotion(cluster).is_none_or(|id| source.promote_after.as_ref() == Some(id));
+    source.promote.filter(|_| is_named && is_standby(cluster))
+}
