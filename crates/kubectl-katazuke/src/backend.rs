@@ -116,7 +116,11 @@ pub trait Backend {
     fn client(&self) -> kube::Client;
 
     /// The API client of another context in the kubeconfig.
-    fn client_for_context(&self, kubeconfig: Option<&Path>, context: &str) -> Result<kube::Client, PluginError>;
+    fn client_for_context(
+        &self,
+        kubeconfig: Option<&Path>,
+        context: &str,
+    ) -> Result<kube::Client, PluginError>;
 
     fn get_cluster(
         &self,

@@ -14,8 +14,8 @@ use crate::pause::PauseState::{Active, Paused};
 use crate::text::{ColorMode, context_reminder, shell_word};
 use crate::{
     adopt, backup, compare, credential, dashboard, delete, explain, fence, fleet, game_day, import,
-    logs, maintenance, move_writes, mysql, pause, promote, rebuild, report, restart, restore, rolled_back,
-    status, switchover, timeline, top, topology,
+    logs, maintenance, move_writes, mysql, pause, promote, rebuild, report, restart, restore,
+    rolled_back, status, switchover, timeline, top, topology,
 };
 
 /// A parsed command line with the settings resolved from the environment.

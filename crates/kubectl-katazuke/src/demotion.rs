@@ -33,6 +33,7 @@ pub(crate) fn pending_demotion(cluster: &MySQLCluster) -> Option<&String> {
 /// A standby's `spec.source.promote`, unless the operator ignores it.
 pub(crate) fn pending_promotion(cluster: &MySQLCluster) -> Option<PromotionPolicy> {
     let source = cluster.spec.source.as_ref()?;
-    let is_named = last_demotion(cluster).is_none_or(|id| source.promote_after.as_ref() == Some(id));
+    let is_named =
+        last_demotion(cluster).is_none_or(|id| source.promote_after.as_ref() == Some(id));
     source.promote.filter(|_| is_named && is_standby(cluster))
 }

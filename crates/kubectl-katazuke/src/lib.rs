@@ -96,7 +96,8 @@ async fn connect_and_run(cli: &Cli) -> Result<ExitStatus, PluginError> {
     if let cli::Command::Completion { shell } = cli.command {
         return command::print_completion(shell, &mut stdout).await;
     }
-    let (backend, namespace) = kubernetes::connect(cli.kubeconfig.as_deref(), cli.context.as_deref())?;
+    let (backend, namespace) =
+        kubernetes::connect(cli.kubeconfig.as_deref(), cli.context.as_deref())?;
     let invocation = command::Invocation {
         cli,
         namespace: cli.namespace.clone().unwrap_or(namespace),

@@ -45,7 +45,8 @@ impl StepError {
 
     /// Names the cluster, for a command that works on several.
     pub(crate) fn about(self, cluster: &str) -> Self {
-        let named = |it: &PluginError| PluginError::new(it.exit_status(), format!("{cluster}: {it}"));
+        let named =
+            |it: &PluginError| PluginError::new(it.exit_status(), format!("{cluster}: {it}"));
         match self {
             Self::Transient(error) => Self::Transient(named(&error)),
             Self::Final(error) => Self::Final(named(&error)),

@@ -40,7 +40,9 @@ pub struct PromoteArgs {
 }
 
 pub(crate) fn parse_risk(text: &str) -> Result<PromotionRisk, &'static str> {
-    serde_json::from_value(json!(text)).or(Err("expected PendingComparison, IncompleteComparison or PossibleWrites"))
+    serde_json::from_value(json!(text)).or(Err(
+        "expected PendingComparison, IncompleteComparison or PossibleWrites",
+    ))
 }
 
 pub(crate) async fn run(

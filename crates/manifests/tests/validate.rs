@@ -29,7 +29,8 @@ fn validation_errors(cluster: &MySQLCluster) -> Vec<String> {
 /// Cases that only admission rejects. The API server would reject invalid quantities, labels and
 /// Services later anyway, and transition rules need the previous resource. Every CRD that has the
 /// source's load limits, the comparison or the proxy's harmless objects also has their rules.
-const CRD_ONLY: [&str; 18] = [
+const CRD_ONLY: [&str; 19] = [
+    "source-demote-",
     "backup-archive-every-milliseconds",
     "comparison-",
     "exposure-",

@@ -62,6 +62,7 @@ const QUICK_CLUSTER_TESTS: Filters = &[
     "field_ownership::w4_a_field_that_another_manager_takes_is_yielded_or_reclaimed",
     "in_use::eviction_waits_for_lagging_replicas",
     "real_clients::",
+    "regions::one_command",
     "standby::moves_8_4_in_by_clone",
     "users::",
 ];
@@ -303,6 +304,7 @@ fn full(tier: Tier) -> Vec<Step> {
             step("recovery of rows", 20, e2e(&["recover::"], 1)),
             step("replacement of a cluster", 20, e2e(&["replace::"], 1)),
             step("migrations and standbys", 30, e2e(&["standby::"], 1)),
+            step("moves between regions", 40, e2e(&["regions::"], 1)),
             step("MySQL 8.4 image", 15, e2e(&["mysql_image::"], 1)),
             step("examples of the manual", 60, e2e(&["manual::"], 1)),
         ]),

@@ -17,7 +17,7 @@ use crate::commands::{
     warm,
 };
 use crate::error::{CommandError, failed_to};
-use crate::jobs::supervisor;
+use crate::jobs::{standby, supervisor};
 use crate::operations::{
     CommandSession, commit_empty, peer_accounts, replication, require_running,
 };
@@ -103,7 +103,11 @@ async fn validate_and_execute(
         let guard = timeout(QUEUE_TIMEOUT, agent.command_lock.lock()).await;
         Some(guard.map_err(|_| CommandError::wrong_state(message))?)
     };
+    let earlier = agent.published.demotion().ids;
     validate_and_persist(agent, request)?;
+    if agent.published.demotion().ids != earlier {
+        standby::forget_findings(&agent.options);
+    }
     execute_command(agent, request).await
 }
 

@@ -87,6 +87,11 @@ impl LiveBinlog {
         self.no_ops.to_set().only(uuid)
     }
 
+    /// The same, for every server.
+    pub(crate) fn all_no_op_gtids(&self) -> GtidSet {
+        self.no_ops.to_set()
+    }
+
     /// The number of the newest scanned file that has a transaction without a GTID.
     pub(crate) fn file_with_anonymous(&self) -> Option<u64> {
         let affected = self.scans.iter().filter(|(_, scan)| scan.has_anonymous);

@@ -30,7 +30,8 @@ impl Render for DemotionReason {
                  to spec.source.accept of both clusters."
             ),
             Self::StoppingWrites => format!(
-                "The cluster is being demoted. {} becomes read-only once no long statement is running.",
+                "The cluster is being demoted. {} becomes read-only once no long statement is running \
+                 and the other cluster has caught up.",
                 primary_name(observed)
             ),
             Self::AwaitsPeer => "The cluster is demoted and read-only until it can follow a \

@@ -55,7 +55,9 @@ impl Render for StandbyReason {
             ),
             Self::PromotionNeedsOrigin(upstream) => upstream_message(upstream),
             Self::PromotionAwaitsComparison(progress) => format!(
-                "The promotion is waiting for the comparison with the source. Progress: {}",
+                "The promotion is waiting for the comparison with the source. Progress: {} WARNING: \
+                 Rows that were not compared may differ. To accept that, add PendingComparison to \
+                 spec.source.accept.",
                 terminated(progress)
             ),
             Self::ComparisonIncomplete(result) => format!(

@@ -72,12 +72,20 @@ pub(crate) fn with_request_handled(observed: &Observed, mut record: Record) -> R
     record
 }
 
-pub(crate) fn demoted(observed: &Observed, record: Record) -> Record {
+pub(crate) fn demoted(observed: &Observed, mut record: Record) -> Record {
+    // An adoption has no request, but older promotions must not act after it either.
+    if new_request(observed, &record.demotion).is_none() {
+        record
+            .demotion
+            .ids
+            .push(format!("adoption-{}", record.version));
+    }
     let mut record = with_request_handled(observed, record);
     let ordinals = observed.instances.keys();
     let reported = ordinals.filter_map(|it| observed.agent(*it)?.uuid());
     let mut servers: Vec<_> = reported
         .chain(record.ackers.iter().map(|it| it.uuid))
+        .chain(record.deposed.iter().map(|it| it.uuid))
         .collect();
     servers.sort_unstable();
     servers.dedup();

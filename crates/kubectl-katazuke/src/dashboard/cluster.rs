@@ -167,7 +167,9 @@ fn first_step(cluster: &MySQLCluster) -> &'static str {
 /// The index and the level of the current step.
 fn migration_step(phase: SourcePhase) -> (usize, Level) {
     match phase {
-        SourcePhase::Seeding | SourcePhase::DemotionPending | SourcePhase::Demoting => (0, Level::Notice),
+        SourcePhase::Seeding | SourcePhase::DemotionPending | SourcePhase::Demoting => {
+            (0, Level::Notice)
+        }
         SourcePhase::Demoted => (0, Level::Warning),
         SourcePhase::Waiting | SourcePhase::Connecting | SourcePhase::Following => {
             (1, Level::Notice)

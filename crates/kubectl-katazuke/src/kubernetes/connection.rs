@@ -12,7 +12,10 @@ use crate::PluginError;
 use crate::text::printable;
 
 /// Returns the backend and the context's default namespace.
-pub(crate) fn connect(path: Option<&Path>, context: Option<&str>) -> Result<(KubernetesBackend, String), PluginError> {
+pub(crate) fn connect(
+    path: Option<&Path>,
+    context: Option<&str>,
+) -> Result<(KubernetesBackend, String), PluginError> {
     let config = load_config(path, context)?;
     // `kube` would ignore the credentials.
     if let Some(proxy) = &config.proxy_url
@@ -32,8 +35,7 @@ pub(crate) fn connect(path: Option<&Path>, context: Option<&str>) -> Result<(Kub
 }
 
 fn load_config(path: Option<&Path>, context: Option<&str>) -> Result<Config, PluginError> {
-    let file = kubeconfig::read(path)
-        .map_err(|error| PluginError::failed(error.to_string()))?;
+    let file = kubeconfig::read(path).map_err(|error| PluginError::failed(error.to_string()))?;
     let failed = |error: &(dyn Error + 'static)| {
         PluginError::failed(format!(
             "failed to load kubeconfig: {}",

@@ -126,7 +126,11 @@ impl Backend for KubernetesBackend {
         self.0.clone()
     }
 
-    fn client_for_context(&self, kubeconfig: Option<&Path>, context: &str) -> Result<Client, PluginError> {
+    fn client_for_context(
+        &self,
+        kubeconfig: Option<&Path>,
+        context: &str,
+    ) -> Result<Client, PluginError> {
         connect(kubeconfig, Some(context)).map(|(backend, _)| backend.0)
     }
 

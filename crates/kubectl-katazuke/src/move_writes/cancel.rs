@@ -27,18 +27,27 @@ pub(super) fn plan(pair: &Pair<Observed>) -> Plan {
     let mut changes = Vec::new();
     if policy(&to.cluster).is_some() {
         let fields = json!({"promote": null, "promoteAfter": null, "accept": null});
-        changes.extend(Change::needed(pair, Side::To, "Withdraw the promotion", fields));
+        changes.extend(Change::needed(
+            pair,
+            Side::To,
+            "Withdraw the promotion",
+            fields,
+        ));
     }
     let promote = |purpose: &'static str, policy: PromotionPolicy| {
         let after = last_demotion(&from.cluster);
-        let fields = json!({"demote": null, "promote": policy, "promoteAfter": after, "accept": null});
+        let fields =
+            json!({"demote": null, "promote": policy, "promoteAfter": after, "accept": null});
         Change::needed(pair, Side::From, purpose, fields)
     };
     if is_standby(&from.cluster) {
         changes.extend(promote("Enable the writes again", PromotionPolicy::Force));
     } else if pending_demotion(&from.cluster).is_some() {
         // Without `promote`, the spec would describe a standby and cause the warning SourceIgnored.
-        changes.extend(promote("Withdraw the demotion", PromotionPolicy::WhenDemoted));
+        changes.extend(promote(
+            "Withdraw the demotion",
+            PromotionPolicy::WhenDemoted,
+        ));
     }
     let wait = (changes.is_empty() && !from.is_writable()).then(|| from.why());
     Plan {

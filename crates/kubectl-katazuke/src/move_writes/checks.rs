@@ -74,8 +74,13 @@ pub(super) async fn check(
             ));
         }
     }
-    if matches!(phase(&pair.to.cluster), Some(SourcePhase::Unreachable | SourcePhase::Stopped)) {
-        findings.obstacles.push(format!("The standby is not replicating. {}", pair.to.why()));
+    if matches!(
+        phase(&pair.to.cluster),
+        Some(SourcePhase::Unreachable | SourcePhase::Stopped)
+    ) {
+        findings
+            .obstacles
+            .push(format!("The standby is not replicating. {}", pair.to.why()));
     }
     if !findings.warnings.is_empty() && !args.yes {
         findings.obstacles.push(
@@ -105,8 +110,12 @@ async fn check_source_secret(
             keys.retain(|key| data.get(*key).is_none_or(|it| it.0.is_empty()));
             "is incomplete"
         }
-        Err(StepError::Final(error)) if error.exit_status() == ExitStatus::NotFound => "does not exist",
-        Err(error) => return findings.warn_unknown(&format!("Secret {name} was not checked"), error),
+        Err(StepError::Final(error)) if error.exit_status() == ExitStatus::NotFound => {
+            "does not exist"
+        }
+        Err(error) => {
+            return findings.warn_unknown(&format!("Secret {name} was not checked"), error);
+        }
     };
     if !keys.is_empty() {
         findings.obstacles.push(format!(

@@ -26,10 +26,16 @@ pub(super) async fn compare(sites: &Pair<Site>, findings: &mut Findings) -> Resu
     Ok(())
 }
 
-pub(super) async fn read_secret(site: &Site, name: &str) -> Result<BTreeMap<String, ByteString>, StepError> {
+pub(super) async fn read_secret(
+    site: &Site,
+    name: &str,
+) -> Result<BTreeMap<String, ByteString>, StepError> {
     let read = site.objects.get::<Secret>(name).await;
-    let missing = || PluginError::not_found(format!("Secret {name} of {} does not exist", site.label));
-    let secret = read.map_err(|it| it.about(&site.label))?.ok_or_else(missing)?;
+    let missing =
+        || PluginError::not_found(format!("Secret {name} of {} does not exist", site.label));
+    let secret = read
+        .map_err(|it| it.about(&site.label))?
+        .ok_or_else(missing)?;
     Ok(secret.data.unwrap_or_default())
 }
 
@@ -41,7 +47,9 @@ async fn compare_app_secrets(sites: &Pair<Site>, findings: &mut Findings) -> Res
     keys.retain(|key| old.get(*key) != new.get(*key));
     if !keys.is_empty() {
         let keys = keys.join(", ");
-        findings.warnings.push(format!("Secret {name} of {label} differs in: {keys}."));
+        findings
+            .warnings
+            .push(format!("Secret {name} of {label} differs in: {keys}."));
     }
     if old.get(TLS_CA) != new.get(TLS_CA) {
         findings.notes.push(format!(
@@ -57,14 +65,24 @@ async fn compare_users(sites: &Pair<Site>, findings: &mut Findings) -> Result<()
     let counterparts = list_users(&sites.to).await?;
     for user in list_users(&sites.from).await? {
         let subject = format!("MySQLUser {} (account {})", user.name_any(), user.spec.name);
-        let Some(other) = counterparts.iter().find(|it| it.spec.name == user.spec.name) else {
-            findings.warnings.push(format!("{subject} is missing for {label}."));
+        let Some(other) = counterparts
+            .iter()
+            .find(|it| it.spec.name == user.spec.name)
+        else {
+            findings
+                .warnings
+                .push(format!("{subject} is missing for {label}."));
             continue;
         };
-        match (read_password(&sites.from, &user).await, read_password(&sites.to, other).await) {
+        match (
+            read_password(&sites.from, &user).await,
+            read_password(&sites.to, other).await,
+        ) {
             (Ok(Some(old)), Ok(Some(new))) if old == new => {}
             (Ok(_), Ok(_)) => {
-                findings.warnings.push(format!("{subject} has another password for {label}."));
+                findings
+                    .warnings
+                    .push(format!("{subject} has another password for {label}."));
             }
             (Err(error), _) | (_, Err(error)) => {
                 findings.warn_unknown(&format!("{subject} was not compared"), error)?;

@@ -73,8 +73,9 @@ pub struct MoveArgs {
 }
 
 fn parse_tls(text: &str) -> Result<SourceTlsMode, &'static str> {
-    serde_json::from_value(json!(text))
-        .or(Err("expected VerifyIdentity, VerifyCA, Required or Disabled"))
+    serde_json::from_value(json!(text)).or(Err(
+        "expected VerifyIdentity, VerifyCA, Required or Disabled",
+    ))
 }
 
 pub(crate) async fn run(
@@ -111,7 +112,11 @@ pub(crate) async fn run(
     }
 }
 
-fn connect(invocation: &Invocation<'_>, backend: &impl Backend, args: &MoveArgs) -> Result<Pair<Site>, PluginError> {
+fn connect(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    args: &MoveArgs,
+) -> Result<Pair<Site>, PluginError> {
     let context = invocation.cli.context.as_deref();
     let to_context = args.to_context.as_deref();
     let client = match to_context {
@@ -163,7 +168,11 @@ impl<B: Backend> Run<'_, B> {
         result
     }
 
-    async fn act(&mut self, out: &mut (dyn AsyncWrite + Unpin), pair: &Pair<Observed>) -> Result<Outcome, StepError> {
+    async fn act(
+        &mut self,
+        out: &mut (dyn AsyncWrite + Unpin),
+        pair: &Pair<Observed>,
+    ) -> Result<Outcome, StepError> {
         if self.is_reverted(pair) {
             return Err(PluginError::failed(REVERTED).into());
         }
@@ -187,7 +196,8 @@ impl<B: Backend> Run<'_, B> {
             return Err(PluginError::failed(pair.from.why()).into());
         }
         if self.args.dry_run {
-            self.print(out, "The checks have passed. Nothing was changed.").await?;
+            self.print(out, "The checks have passed. Nothing was changed.")
+                .await?;
             return Ok(Outcome::Finished);
         }
         if let Some(message) = plan.wait {
@@ -219,7 +229,11 @@ impl<B: Backend> Run<'_, B> {
         })
     }
 
-    async fn report(&self, out: &mut (dyn AsyncWrite + Unpin), findings: &Findings) -> Result<(), PluginError> {
+    async fn report(
+        &self,
+        out: &mut (dyn AsyncWrite + Unpin),
+        findings: &Findings,
+    ) -> Result<(), PluginError> {
         if self.args.dry_run {
             if self.invocation.is_json() {
                 return print_json(out, findings).await;
@@ -237,7 +251,11 @@ impl<B: Backend> Run<'_, B> {
         Ok(())
     }
 
-    async fn print_result(&self, out: &mut (dyn AsyncWrite + Unpin), pair: &Pair<Observed>) -> Result<(), PluginError> {
+    async fn print_result(
+        &self,
+        out: &mut (dyn AsyncWrite + Unpin),
+        pair: &Pair<Observed>,
+    ) -> Result<(), PluginError> {
         let Pair { from, to } = pair;
         let was_in_progress = self.has_written || self.last_wait.is_some();
         let (result, writer, standby) = match (self.args.cancel, was_in_progress) {
@@ -246,7 +264,10 @@ impl<B: Backend> Run<'_, B> {
             (true, true) => ("The move is cancelled", from, to),
             (true, false) => ("No move is in progress", from, to),
         };
-        let message = format!("{result}: {} accepts writes, and {} is a standby.", writer.label, standby.label);
+        let message = format!(
+            "{result}: {} accepts writes, and {} is a standby.",
+            writer.label, standby.label
+        );
         self.print(out, &message).await?;
         if self.invocation.is_json() && !self.args.dry_run {
             let statuses = json!({"from": from.cluster.status, "to": to.cluster.status});
@@ -255,7 +276,11 @@ impl<B: Backend> Run<'_, B> {
         Ok(())
     }
 
-    async fn print(&self, out: &mut (dyn AsyncWrite + Unpin), message: &str) -> Result<(), PluginError> {
+    async fn print(
+        &self,
+        out: &mut (dyn AsyncWrite + Unpin),
+        message: &str,
+    ) -> Result<(), PluginError> {
         print_progress(self.invocation, self.backend, out, message).await
     }
 
@@ -278,7 +303,11 @@ impl<B: Backend> Run<'_, B> {
             ));
         }
         // The exit code of a refusal promises that nothing has changed.
-        let exit = if self.applied.is_empty() { error.exit_status() } else { ExitStatus::Failed };
+        let exit = if self.applied.is_empty() {
+            error.exit_status()
+        } else {
+            ExitStatus::Failed
+        };
         PluginError::new(exit, lines.join("\n"))
     }
 }
@@ -295,6 +324,13 @@ fn refuse_any(obstacles: &[String]) -> Result<(), StepError> {
 }
 
 fn describe(pair: &Pair<Observed>, change: &Change) -> String {
-    let Change { side, purpose, source } = change;
-    format!("{}: {purpose}, with spec.source {source}", pair.get(*side).label)
+    let Change {
+        side,
+        purpose,
+        source,
+    } = change;
+    format!(
+        "{}: {purpose}, with spec.source {source}",
+        pair.get(*side).label
+    )
 }

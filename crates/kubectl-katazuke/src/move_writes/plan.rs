@@ -6,7 +6,9 @@ use serde_json::{Value, json};
 
 use super::MoveArgs;
 use super::site::{Observed, Pair, Side};
-use crate::demotion::{awaits_peer, is_standby, last_demotion, pending_demotion, pending_promotion};
+use crate::demotion::{
+    awaits_peer, is_standby, last_demotion, pending_demotion, pending_promotion,
+};
 use crate::promote::{accepted_risks, lasting_obstacle, phase, risk_message};
 use crate::status::find_condition;
 
@@ -42,7 +44,11 @@ impl Change {
         let fields = source.as_object_mut()?;
         fields.retain(|key, value| current[key.as_str()] != *value);
         let is_needed = !fields.is_empty();
-        is_needed.then_some(Self { side, purpose, source })
+        is_needed.then_some(Self {
+            side,
+            purpose,
+            source,
+        })
     }
 }
 
@@ -88,7 +94,12 @@ fn risks(pair: &Pair<Observed>, args: &MoveArgs) -> Vec<PromotionRisk> {
     risks
 }
 
-fn changes(pair: &Pair<Observed>, args: &MoveArgs, risks: &[PromotionRisk], nonce: u32) -> Vec<Change> {
+fn changes(
+    pair: &Pair<Observed>,
+    args: &MoveArgs,
+    risks: &[PromotionRisk],
+    nonce: u32,
+) -> Vec<Change> {
     let (from, to) = (&pair.from.cluster, &pair.to.cluster);
     let accept = (!risks.is_empty()).then_some(risks);
     let end_acceptance = |side: Side| {
@@ -162,7 +173,10 @@ fn wait_before(pair: &Pair<Observed>, risks: &[PromotionRisk], side: Side) -> Op
         return Some(to.why());
     }
     let progress = risk_message(&to.cluster, PromotionRisk::PendingComparison)?;
-    Some(format!("{}: Waiting for the comparison while the writes continue. {progress}", to.label))
+    Some(format!(
+        "{}: Waiting for the comparison while the writes continue. {progress}",
+        to.label
+    ))
 }
 
 fn wait_for_operators(pair: &Pair<Observed>) -> Option<String> {
@@ -243,18 +257,28 @@ fn obstacles(pair: &Pair<Observed>, args: &MoveArgs, risks: &[PromotionRisk]) ->
 
 fn standby_obstacle(to: &Observed, risks: &[PromotionRisk]) -> Option<String> {
     use SourcePhase::{CatchingUp, CaughtUp, Diverged, Following};
-    let is_assessed = matches!(phase(&to.cluster)?, Following | CatchingUp | CaughtUp | Diverged);
+    let is_assessed = matches!(
+        phase(&to.cluster)?,
+        Following | CatchingUp | CaughtUp | Diverged
+    );
     if !is_standby(&to.cluster) || !is_assessed {
         return None;
     }
     let mut cluster = to.cluster.clone();
     cluster.spec.source.as_mut()?.accept = risks.to_vec();
-    let options = format!("--namespace {}{}", cluster.namespace().unwrap_or_default(), to.context_option);
+    let options = format!(
+        "--namespace {}{}",
+        cluster.namespace().unwrap_or_default(),
+        to.context_option
+    );
     let obstacle = lasting_obstacle(&cluster, &options)?;
     let advice = if obstacle.contains("spec.source.accept") {
         " For a move, pass --accept to this command instead."
     } else {
         ""
     };
-    Some(format!("{} cannot be promoted. {obstacle}{advice}", to.label))
+    Some(format!(
+        "{} cannot be promoted. {obstacle}{advice}",
+        to.label
+    ))
 }

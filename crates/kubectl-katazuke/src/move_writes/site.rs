@@ -62,9 +62,12 @@ impl Site {
 
     pub(super) async fn read(&self) -> Result<Observed, StepError> {
         let read = self.objects.get::<MySQLCluster>(&self.name).await;
-        let missing = || PluginError::not_found(format!("MySQLCluster {} does not exist", self.label));
+        let missing =
+            || PluginError::not_found(format!("MySQLCluster {} does not exist", self.label));
         Ok(Observed {
-            cluster: read.map_err(|it| it.about(&self.label))?.ok_or_else(missing)?,
+            cluster: read
+                .map_err(|it| it.about(&self.label))?
+                .ok_or_else(missing)?,
             label: self.label.clone(),
             context_option: self.context_option.clone(),
         })
@@ -76,7 +79,10 @@ impl Site {
         let metadata = json!({"resourceVersion": seen.cluster.resource_version()});
         let patch = Patch::Merge(json!({"metadata": metadata, "spec": {"source": source}}));
         let params = patch_params().validation_strict();
-        let result = self.objects.patch::<MySQLCluster>(&self.name, &params, &patch).await;
+        let result = self
+            .objects
+            .patch::<MySQLCluster>(&self.name, &params, &patch)
+            .await;
         result.map_err(|it| it.about(&self.label))
     }
 
@@ -84,7 +90,10 @@ impl Site {
     pub(super) async fn dry_run(&self, source: &Value) -> Result<(), StepError> {
         let patch = Patch::Merge(json!({"spec": {"source": source}}));
         let params = patch_params().validation_strict().dry_run();
-        let result = self.objects.patch::<MySQLCluster>(&self.name, &params, &patch).await;
+        let result = self
+            .objects
+            .patch::<MySQLCluster>(&self.name, &params, &patch)
+            .await;
         result.map_err(|it| it.about(&self.label))
     }
 }

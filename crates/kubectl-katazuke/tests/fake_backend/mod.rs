@@ -74,7 +74,11 @@ impl Backend for FakeBackend {
         self.client.clone().unwrap()
     }
 
-    fn client_for_context(&self, _kubeconfig: Option<&Path>, context: &str) -> Result<kube::Client, PluginError> {
+    fn client_for_context(
+        &self,
+        _kubeconfig: Option<&Path>,
+        context: &str,
+    ) -> Result<kube::Client, PluginError> {
         Ok(self.contexts.get(context).unwrap().clone())
     }
 

@@ -14,7 +14,10 @@ const ACCEPTING: &str = "--host west --secret peer --accept IncompleteComparison
 
 async fn expect(world: &World, flags: &str, expected_code: u8, words: &str) {
     let (output, code) = world.run(flags).await;
-    assert!(code == expected_code && output.contains(words), "{code}: {output}");
+    assert!(
+        code == expected_code && output.contains(words),
+        "{code}: {output}"
+    );
     assert!(!output.contains("PLANTED"), "{output}");
 }
 
@@ -39,7 +42,10 @@ async fn assert_moves(world: &World, flags: &str) {
 async fn interrupt(world: &World, flags: &str, write: usize) -> bool {
     let crash = CrashInjector::default();
     crash.crash_at_matching(|call| call.starts_with("PATCH"), write, CrashTiming::After);
-    world.run_with(flags, &crash, || world.reconcile()).await.is_none()
+    world
+        .run_with(flags, &crash, || world.reconcile())
+        .await
+        .is_none()
 }
 
 /// Both requests are made, and the old cluster has reached this phase.
@@ -113,7 +119,10 @@ async fn a_risk_accepted_during_the_move_reaches_both_clusters() {
 /// Runs the command while neither operator acts, and returns the sources at its first wait.
 async fn sources_at_first_wait(world: &World, flags: &str) -> [Value; 2] {
     let crash = CrashInjector::default();
-    assert_eq!(world.run_with(flags, &crash, || crash.terminate()).await, None);
+    assert_eq!(
+        world.run_with(flags, &crash, || crash.terminate()).await,
+        None
+    );
     world.sources()
 }
 
@@ -133,12 +142,26 @@ async fn waits_for_the_comparison_and_then_for_the_operator_of_the_standby() {
 async fn an_obstacle_prevents_every_change() {
     let world = World::new();
     assert_refused(&world, "", "Pass --host and --secret").await;
-    assert_refused(&world, "--host west --secret none", "Secret none does not exist").await;
-    world.from.set_secret("peer", &[("user", "a"), ("password", "PLANTED")]);
+    assert_refused(
+        &world,
+        "--host west --secret none",
+        "Secret none does not exist",
+    )
+    .await;
+    world
+        .from
+        .set_secret("peer", &[("user", "a"), ("password", "PLANTED")]);
     assert_refused(&world, CONFIRMED, "Supply the keys: ca.crt.").await;
     world.to.set_comparison("False", "Different");
-    assert_refused(&world, CONFIRMED, "compare shop --namespace db --context west").await;
-    world.to.change(|it| it["status"]["instances"][0]["agentVersion"] = Value::Null);
+    assert_refused(
+        &world,
+        CONFIRMED,
+        "compare shop --namespace db --context west",
+    )
+    .await;
+    world
+        .to
+        .change(|it| it["status"]["instances"][0]["agentVersion"] = Value::Null);
     assert_refused(&world, CONFIRMED, "Upgrade that operator").await;
     world.to.set_phase("Stopped");
     assert_refused(&world, CONFIRMED, "not replicating").await;
@@ -155,7 +178,13 @@ async fn reports_a_refused_write() {
     world.from.api.set_faults(Some(Box::new(reject)));
     assert_refused(&world, MOVE, "dry run was rejected for db/shop in east").await;
     before_next_patch(&world.from, || Some(Fault::Reject(403)));
-    expect(&world, MOVE, 1, "refused by the test\nThe move is unfinished").await;
+    expect(
+        &world,
+        MOVE,
+        1,
+        "refused by the test\nThe move is unfinished",
+    )
+    .await;
     assert_moves(&world, MOVE).await;
 }
 
@@ -212,7 +241,11 @@ async fn a_demotion_that_overtakes_the_cancellation_is_undone() {
 #[tokio::test]
 async fn does_not_renew_a_promotion_that_is_being_cancelled() {
     let world = interrupted_at("Demoted").await;
-    let withdraw = || world.to.change(|it| it["spec"]["source"]["promote"] = Value::Null);
+    let withdraw = || {
+        world
+            .to
+            .change(|it| it["spec"]["source"]["promote"] = Value::Null)
+    };
     let crash = CrashInjector::default();
     let (output, code) = world.run_with(MOVE, &crash, withdraw).await.unwrap();
     assert!(code == 1 && output.contains("has reverted"), "{output}");
@@ -248,7 +281,9 @@ async fn demotes_a_second_writer_once_confirmed() {
 #[tokio::test]
 async fn names_differing_credentials_without_their_values() {
     let world = World::new();
-    world.to.set_secret("shop-app", &[("user", "app"), ("password", "PLANTED-2")]);
+    world
+        .to
+        .set_secret("shop-app", &[("user", "app"), ("password", "PLANTED-2")]);
     for name in ["changed", "equal", "generated", "missing"] {
         world.from.add_user(name, Some("PLANTED"));
     }
@@ -256,7 +291,10 @@ async fn names_differing_credentials_without_their_values() {
     world.to.add_user("equal", Some("PLANTED\n"));
     world.to.add_user("generated", None);
     let (output, code) = world.run(&format!("{CONFIRMED} --dry-run")).await;
-    let warnings: Vec<_> = output.lines().filter_map(|it| it.strip_prefix("Warning: ")).collect();
+    let warnings: Vec<_> = output
+        .lines()
+        .filter_map(|it| it.strip_prefix("Warning: "))
+        .collect();
     let expected = vec![
         "Secret shop-app of db/shop in west differs in: password.",
         "MySQLUser changed (account changed) has another password for db/shop in west.",

@@ -18,7 +18,10 @@ pub(super) struct Region {
 
 impl Region {
     fn new(name: &'static str) -> Self {
-        let region = Self { api: FakeApi::default(), name };
+        let region = Self {
+            api: FakeApi::default(),
+            name,
+        };
         let record = json!({
             "version": 1, "epoch": 1, "k": 0, "acknowledge": "Received", "standby": false,
             "primary": {"ordinal": 0, "uuid": name}, "demotion": {"ids": [], "awaitsPeer": false},
@@ -35,7 +38,10 @@ impl Region {
         region.api.put(GROUP, CLUSTERS, cluster);
         region.set_comparison("True", "Equal");
         for secret in ["shop-app", "peer"] {
-            region.set_secret(secret, &[("user", "app"), ("password", "PLANTED"), ("ca.crt", name)]);
+            region.set_secret(
+                secret,
+                &[("user", "app"), ("password", "PLANTED"), ("ca.crt", name)],
+            );
         }
         region
     }
@@ -71,7 +77,8 @@ impl Region {
             status["why"] = json!(format!("It is {phase}."));
             let is_writer = ["DemotionPending", "Promoting", "Promoted"].contains(&phase);
             status["ha"]["standby"] = json!(!is_writer);
-            status["ha"]["demotion"]["awaitsPeer"] = json!(["Demoted", "Diverged"].contains(&phase));
+            status["ha"]["demotion"]["awaitsPeer"] =
+                json!(["Demoted", "Diverged"].contains(&phase));
         });
     }
 
@@ -149,7 +156,10 @@ impl World {
     }
 
     pub(super) fn reversed(&self) -> Self {
-        Self { from: self.to.clone(), to: self.from.clone() }
+        Self {
+            from: self.to.clone(),
+            to: self.from.clone(),
+        }
     }
 
     pub(super) fn sources(&self) -> [Value; 2] {
@@ -164,7 +174,9 @@ impl World {
 
     pub(super) async fn run(&self, flags: &str) -> (String, u8) {
         let crash = CrashInjector::default();
-        self.run_with(flags, &crash, || self.reconcile()).await.unwrap()
+        self.run_with(flags, &crash, || self.reconcile())
+            .await
+            .unwrap()
     }
 
     /// Calls `on_wait` whenever the command waits. Returns `None` if the command was interrupted.
@@ -188,7 +200,8 @@ impl World {
             contexts: [(to, client(&self.to))].into(),
             ..FakeBackend::default()
         };
-        let command = format!("kubectl katazuke move shop -n db --context {from} --to-context {to} {flags}");
+        let command =
+            format!("kubectl katazuke move shop -n db --context {from} --to-context {to} {flags}");
         let operators = async {
             let mut polls = 0;
             while !crash.is_terminated() {

@@ -45,6 +45,7 @@ mod readme_install;
 mod real_clients;
 mod real_game_days;
 mod recover;
+mod regions;
 mod replace;
 mod rollout;
 mod rotation;

@@ -44,7 +44,7 @@ pub(crate) fn cluster_as_source(source: &ClusterFixture, standby: &ClusterFixtur
     json!({"host": format!("shop-primary.{namespace}.svc"), "secretName": "source"})
 }
 
-fn wait_for_phase(standby: &ClusterFixture, phase: SourcePhase) -> StatusSnapshot {
+pub(crate) fn wait_for_phase(standby: &ClusterFixture, phase: SourcePhase) -> StatusSnapshot {
     standby.wait_until(&format!("the source phase {phase}"), |snapshot| {
         let status = snapshot.resource.status.as_ref();
         status

@@ -301,8 +301,7 @@ impl Simulation {
             return None;
         }
         let executed = server.executed(data);
-        // An agent proves only the no-ops that originated on its own server.
-        let written = executed.subtract(&executed.only(data.uuid).subtract(&peer.client_writes));
+        let written = executed.intersect(&peer.client_writes);
         let waiting = await_peer(&written, peer.is_writable(), &peer.server.executed)
             .filter(|_| topology.demotion.awaits_peer && !peer.channels.contains_key(&id));
         let has_channel = waiting.is_none();
@@ -389,11 +388,13 @@ impl Simulation {
             self.report_violation("I24 OnlyValidRequestsAct", why);
         }
         if now.standby && !next.standby {
-            self.counters.increment(&format!("moves back ({variant:?})"));
+            self.counters
+                .increment(&format!("moves back ({variant:?})"));
         } else if now.demotion.awaits_peer && !next.demotion.awaits_peer {
             self.counters.increment(&format!("demotions ({variant:?})"));
         } else if now.demotion.awaits_peer && now.primary_ordinal() != next.primary_ordinal() {
-            self.counters.increment("primaries changed during a demotion");
+            self.counters
+                .increment("primaries changed during a demotion");
         }
     }
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use wire::CommandOutcome;
 
 use super::{look_ahead, set_super_read_only};
@@ -17,14 +17,23 @@ use crate::util::lock;
 
 /// For each wait. The operator repeats a refused command.
 const TIMEOUT: Duration = Duration::from_millis(1500);
+/// A login to another continent takes about ten round trips.
+const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) async fn stop_writes(
     context: &mut CommandSession<'_>,
 ) -> Result<CommandOutcome, CommandError> {
-    look_ahead::require_short_statements(context, Instant::now() + TIMEOUT).await?;
-    commit_empty::cancel(TIMEOUT).await?;
-    events::record_before_switchover(context.agent).await;
-    set_super_read_only(context, TIMEOUT).await?;
+    if lock(&context.running.state).is_writable_primary() {
+        look_ahead::require_short_statements(context, Instant::now() + TIMEOUT).await?;
+        let executed = context.observe().await?.executed;
+        let check = standby::demotion::require_current_peer(&context.agent.options, &executed);
+        timeout(PEER_TIMEOUT, check)
+            .await
+            .map_err(|_| CommandError::failed("the cluster in spec.source does not respond"))??;
+        commit_empty::cancel(TIMEOUT).await?;
+        events::record_before_switchover(context.agent).await;
+        set_super_read_only(context, TIMEOUT).await?;
+    }
     standby::enter(context).await?;
     {
         let mut runtime = lock(&context.running.state);

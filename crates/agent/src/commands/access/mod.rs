@@ -84,7 +84,8 @@ pub(crate) async fn enable_writes(
             .try_record_ack_violation(serving)?;
     }
     let is_standby = context.agent.published.is_standby();
-    if is_standby && !server.offline && lock(&context.running.state).is_writable_primary() {
+    let is_serving = !server.offline && lock(&context.running.state).serving.is_some();
+    if is_serving && context.agent.published.demotion().awaits_peer {
         return demotion::stop_writes(context).await;
     }
     if is_standby {

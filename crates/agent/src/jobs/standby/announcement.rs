@@ -7,16 +7,18 @@ use wire::demotion::PeerVerdict;
 
 use super::source::SourceSession;
 use crate::error::CommandError;
+use crate::operations::last_server_state;
 use crate::sql::accounts::AGENT_USER;
 use crate::sql::quote;
 use crate::sql::session::Session;
+use crate::state::published::PublishedState;
 
 const VARIABLE: &str = "katazuke_standby";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Announcement {
-    /// The cluster accepts no write until it is promoted, and has not followed its peer yet.
-    Demoted,
+    /// The cluster accepts no more writes, and waits for this server to take over.
+    Demoted { peer: Uuid },
     Following {
         source: Uuid,
         /// What the standby's servers have logged themselves, and the source lacks.
@@ -45,4 +47,13 @@ pub(super) async fn read(peer: &mut SourceSession) -> Result<Option<Announcement
     Ok(rows
         .iter()
         .find_map(|[json]| serde_json::from_str(json).ok()))
+}
+
+/// Whether the source is demoted in favor of this server, and not of another of its standbys.
+pub(super) async fn hands_over(
+    source: &mut SourceSession,
+    published: &PublishedState,
+) -> Result<bool, CommandError> {
+    let expected = last_server_state(published).map(|it| Announcement::Demoted { peer: it.uuid });
+    Ok(expected.is_some() && read(source).await? == expected)
 }

@@ -16,6 +16,7 @@ use super::source::{Source, SourceSession};
 use super::source_state::{is_writable, query_gtids};
 use crate::error::CommandError;
 use crate::operations::{CommandSession, commit_empty, is_serving_writes};
+use crate::options::Options;
 use crate::sql::quote;
 use crate::sql::session::{Session, first_text};
 use crate::state::Agent;
@@ -70,6 +71,34 @@ pub(crate) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
             running.poll_trigger.notify_one();
         }
     }
+}
+
+/// The last check before writes stop. A long statement may have committed since the demotion was
+/// recorded, and the peer would need as long to apply it.
+pub(crate) async fn require_current_peer(
+    options: &Options,
+    executed: &GtidSet,
+) -> Result<(), CommandError> {
+    let mut peer = Source::read(options)?.connect().await?;
+    if !is_writable(&mut peer).await? {
+        require_applied(&mut peer, executed).await?;
+    }
+    peer.close().await;
+    Ok(())
+}
+
+async fn require_applied(peer: &mut SourceSession, gtids: &GtidSet) -> Result<(), CommandError> {
+    if peer.query_texts(&wait_query(gtids)).await? == ["0"] {
+        return Ok(());
+    }
+    Err(CommandError::failed(
+        "the other cluster is more than a second behind, and writes would wait for it. If this \
+         persists, reduce the write load",
+    ))
+}
+
+fn wait_query(gtids: &GtidSet) -> String {
+    format!("SELECT WAIT_FOR_EXECUTED_GTID_SET('{gtids}', 1) AS late")
 }
 
 struct Primary<'a> {
@@ -178,22 +207,14 @@ impl Primary<'_> {
         &mut self,
         peer: &mut SourceSession,
     ) -> Result<(), CommandError> {
-        let theirs = peer.query_gtids("gtid_executed").await?;
-        let wait =
-            |gtids: &GtidSet| format!("SELECT WAIT_FOR_EXECUTED_GTID_SET('{gtids}', 1) AS late");
         // The peer can apply a transaction before it is committed here.
-        if first_text(&self.local.query(&wait(&theirs)).await?, "late").as_deref() != Some("0") {
+        let query = wait_query(&peer.query_gtids("gtid_executed").await?);
+        if first_text(&self.local.query(&query).await?, "late").as_deref() != Some("0") {
             return Err(CommandError::failed(
                 "the other cluster has transactions that this one lacks. Check its status",
             ));
         }
-        if peer.query_texts(&wait(&self.executed().await?)).await? != ["0"] {
-            return Err(CommandError::failed(
-                "the other cluster is more than a second behind, and writes would wait for it. If \
-                 this persists, reduce the write load",
-            ));
-        }
-        Ok(())
+        require_applied(peer, &self.executed().await?).await
     }
 
     /// Logs nothing if the rows exist.

@@ -15,14 +15,16 @@ use wire::layout::BINLOG_BASENAME;
 use super::source::{Source, SourceSession};
 use super::source_state::query_gtids;
 use crate::error::{CommandError, failed_to, run_blocking};
+use crate::operations::require_running;
 use crate::options::Options;
 use crate::sql::binlog_dump::{parse_witness, read_until};
 use crate::state::Agent;
+use crate::util::lock;
 use crate::volume::binlog::last_transaction::read_last_gtid_event;
 use crate::volume::durable;
 use crate::volume::on_disk::read_log_index;
 
-const FILE: &str = "source-history.json";
+pub(super) const FILE: &str = "source-history.json";
 /// The source reads one binary log file up to the transaction.
 const LOOKUP_TIMEOUT: Duration = Duration::from_mins(2);
 
@@ -63,9 +65,10 @@ pub(super) async fn verify(
         let read = move || last_logged(&datadir, &origins);
         // Apart from the last write before a demotion, the standby's own transactions are no-ops.
         let demotion = agent.published.demotion();
+        let no_ops = lock(&require_running(&agent.mysqld_slot)?.binlog).all_no_op_gtids();
         let is_shared = |it: &Witness| {
             !it.gtid.uuids().any(|uuid| demotion.servers.contains(&uuid))
-                || (demotion.awaits_peer && available.contains(&it.gtid))
+                || (demotion.awaits_peer && available.subtract(&no_ops).contains(&it.gtid))
         };
         run_blocking("read the binary log", read)
             .await?

@@ -21,8 +21,10 @@ use wire::source::{SourceLink, Writers};
 
 use crate::error::CommandError;
 use crate::operations::CommandSession;
+use crate::options::Options;
 use crate::sql::session::{Session, SqlError, column_text};
 use crate::util::lock;
+use crate::volume::durable;
 
 /// Lets the monitor start replication. The scheduler is suspended, because a privileged event could
 /// write while `allow_account_changes` is in effect.
@@ -67,6 +69,15 @@ pub(crate) async fn resume_scheduler(context: &mut CommandSession<'_>) -> Result
         lock(&context.running.state).is_scheduler_suspended = false;
     }
     Ok(())
+}
+
+/// After a demotion, what an earlier standby has found out about its source no longer applies.
+pub(crate) fn forget_findings(options: &Options) {
+    for file in [history::FILE, comparison::RESULT_FILE] {
+        if let Err(error) = durable::remove_file(&options.agent_dir.join(file)) {
+            tracing::warn!(%error, file, "failed to remove a finding about an earlier source");
+        }
+    }
 }
 
 /// Turns on `super_read_only`, waiting only briefly for the applier.

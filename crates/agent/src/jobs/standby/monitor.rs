@@ -22,8 +22,8 @@ use super::source::{Source, SourceSession};
 use super::writers::{ReadOnly, WriterSearch, query_read_only};
 use super::{comparison, history, source_state};
 use crate::error::CommandError;
+use crate::operations::CommandSession;
 use crate::operations::replication::stop_receiver;
-use crate::operations::{CommandSession, last_server_state};
 use crate::sql::session::{Session, SqlError, first_text};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
@@ -52,12 +52,7 @@ pub(crate) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
             local: Session::lazy(running.login.clone()),
             connection: None,
             configured: None,
-            // What is stored describes the cluster's earlier time as a standby.
-            history: agent
-                .published
-                .demotion()
-                .awaits_peer
-                .then(SourceHistory::default),
+            history: None,
             unsaved_since: None,
             obstacles: None,
             next_start: started,
@@ -183,10 +178,6 @@ impl SourceMonitor<'_> {
             comparison::void(self.running);
         }
         let lag = channel.and_then(|it| it.lag_seconds);
-        let awaits_peer = self.agent.published.demotion().awaits_peer;
-        if awaits_peer {
-            announcement::publish(&mut self.local, Some(&Announcement::Demoted)).await;
-        }
         let (assessment, lag, delay) = match self.compare(local).await {
             Ok(assessment) => (assessment, lag, SAMPLE_INTERVAL),
             Err(error) => (
@@ -195,9 +186,7 @@ impl SourceMonitor<'_> {
                 RETRY_INTERVAL,
             ),
         };
-        if !awaits_peer {
-            announcement::publish(&mut self.local, assessment.announcement.as_ref()).await;
-        }
+        announcement::publish(&mut self.local, assessment.announcement.as_ref()).await;
         self.publish(assessment, lag);
         if self
             .unsaved_since
@@ -261,8 +250,12 @@ impl SourceMonitor<'_> {
         let mut connection = self.connect().await?;
         let channel = local.channel.as_ref();
         if let Some(state) = self.await_peer(&mut connection.session, &local).await? {
-            self.connection = Some(connection);
-            return Ok(state.into());
+            let peer = self.connection.insert(connection).uuid;
+            return Ok(Assessment {
+                announcement: (state == SourceState::Connecting)
+                    .then_some(Announcement::Demoted { peer }),
+                ..state.into()
+            });
         }
         let is_following = channel.is_some_and(|it| it.is_active(connection.uuid));
         let needs_start = !(connection.is_verified && is_following);
@@ -279,8 +272,7 @@ impl SourceMonitor<'_> {
             let last_queued = local.last_queued.clone();
             // Read before the sample, which then has every transaction from before the demotion.
             let is_source_demoted = connection.tracker.is_source_frozen()
-                && announcement::read(&mut connection.session).await?
-                    == Some(Announcement::Demoted);
+                && announcement::hands_over(&mut connection.session, &self.agent.published).await?;
             let (sample, writers) = self.take_sample(&mut connection, local).await?;
             // The connection outlasted the transaction, which therefore came from the same history.
             if !needs_start
@@ -291,11 +283,14 @@ impl SourceMonitor<'_> {
                 self.unsaved_since.get_or_insert_with(Instant::now);
             }
             let state = connection.tracker.classify(&sample, self.obstacles.clone());
+            let is_settled = !self.agent.published.demotion().awaits_peer;
             Assessment {
-                announcement: (state == SourceState::Following).then(|| Announcement::Following {
-                    source: sample.source.uuid,
-                    own: sample.own_gtids(),
-                    verdict: comparison::verdict(self.running),
+                announcement: (is_settled && state == SourceState::Following).then(|| {
+                    Announcement::Following {
+                        source: sample.source.uuid,
+                        own: sample.own_gtids(),
+                        verdict: comparison::verdict(self.running),
+                    }
                 }),
                 is_source_demoted,
                 state,
@@ -317,8 +312,9 @@ impl SourceMonitor<'_> {
         if local.channel.is_some() || !published.demotion().awaits_peer {
             return Ok(None);
         }
-        let no_ops = last_server_state(published).map(|it| it.no_op_gtids);
-        let written = local.executed.subtract(&no_ops.unwrap_or_default());
+        let written = local
+            .executed
+            .subtract(&lock(&self.running.binlog).all_no_op_gtids());
         let is_writable = source_state::is_writable(peer).await?;
         Ok(await_peer(
             &written,

@@ -28,6 +28,7 @@ use requests::Requests;
 pub(crate) use requests::SOCKET_FILE;
 use stored::StoredResult;
 
+pub(super) const RESULT_FILE: &str = "comparison.json";
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Each change of the published message updates the cluster's status.
 const STATUS_INTERVAL: Duration = Duration::from_secs(30);

@@ -26,7 +26,7 @@ impl StoredResult {
     /// Returns only a difference in this data directory. Equality has to be shown again, because
     /// another primary may have found a difference meanwhile.
     pub(super) fn read(agent_dir: &Path, server_uuid: String) -> Self {
-        let path = agent_dir.join("comparison.json");
+        let path = agent_dir.join(super::RESULT_FILE);
         let json = fs::read(&path).unwrap_or_default();
         let stored = serde_json::from_slice::<Self>(&json)
             .ok()

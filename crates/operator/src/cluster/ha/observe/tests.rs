@@ -385,7 +385,7 @@ fn stored_topology_must_be_valid_and_match_cluster() {
     let own = StoredRecord::Record {
         topology: Box::new(katazuke_core::autonomous::StoredTopology {
             standby: false,
-            demotion: wire::demotion::Demotion::default(),
+            demotion: katazuke_core::record::Demotion::default(),
             version: Version(4),
             epoch: Epoch(1),
             instances: 2,

@@ -1,0 +1,336 @@
+//! Moves between two clusters, each of which has its own namespace and kubeconfig context.
+
+mod client;
+
+use api::{BACKED_UP, SourcePhase};
+use e2e::{BackgroundClient, ClientConfig, ClusterFixture, Guide, test_bed};
+use serde_json::{Value, json};
+use testbed::object_store::{ObjectStore, SECRET_ACCESS_KEY};
+use testbed::workload::AppCredentials;
+
+use crate::backup;
+use crate::standby::{cluster_as_source, create_account, wait_for_phase};
+use client::write_during_moves;
+
+const ROWS: &str = "SELECT name FROM app.writes ORDER BY id";
+const PASSWORD: &str = "Same-in-both-regions-1";
+
+/// Returns a writable cluster and its standby.
+fn create_pair(test: &str, spec: &Value) -> [ClusterFixture; 2] {
+    let [a, b] = ["a", "b"].map(|side| {
+        let cluster = ClusterFixture::namespace_only(&format!("{test}-{side}"));
+        let password = format!("--from-literal=password={PASSWORD}");
+        cluster.kubectl(&[
+            "create",
+            "secret",
+            "generic",
+            "shop-app",
+            "--from-literal=user=app",
+            "--from-literal=database=app",
+            &password,
+        ]);
+        backup::apply_credentials(&cluster, SECRET_ACCESS_KEY);
+        cluster
+    });
+    a.apply_spec(spec);
+    a.wait_until_healthy();
+    a.admin_sql(&create_account(", BACKUP_ADMIN, SHOW VIEW, TRIGGER, EVENT"));
+    a.app_sql("CREATE TABLE writes (id SERIAL PRIMARY KEY, name VARCHAR(20))");
+    let mut spec = spec.clone();
+    spec["source"] = cluster_as_source(&a, &b);
+    spec["source"]["compress"] = json!(true);
+    b.apply_spec(&spec);
+    b.wait_until_healthy();
+    [a, b]
+}
+
+fn run_move(from: &ClusterFixture, to: &ClusterFixture, flags: &str) -> String {
+    let host = &cluster_as_source(to, from)["host"];
+    let [east, west] = [from, to].map(|it| &it.name.namespace);
+    let output = Guide::new("", from).run(&format!(
+        r#"kubectl config view --flatten > config; export KUBECONFIG=$PWD/config
+        login=$(kubectl config view --minify -o 'jsonpath=--cluster={{.clusters[0].name}} --user={{.users[0].name}}')
+        kubectl config set-context east $login; kubectl config set-context west $login
+        timeout 240 kubectl-katazuke move shop -n {east} --to-namespace {west} --context east --to-context west \
+          --host {host} --secret source {flags} 2>&1 || echo "exit code $?""#
+    ));
+    println!("{output}");
+    output
+}
+
+fn assert_moves(from: &ClusterFixture, to: &ClusterFixture, flags: &str) {
+    assert!(!run_move(from, to, flags).contains("exit code"));
+}
+
+fn patch_source(cluster: &ClusterFixture, source: &Value) {
+    let patch = json!({"spec": {"source": source}});
+    test_bed().patch_cluster(&cluster.name, patch).unwrap();
+}
+
+fn demote(cluster: &ClusterFixture, peer: &ClusterFixture, id: &str) {
+    let mut source = cluster_as_source(peer, cluster);
+    (source["demote"], source["promote"], source["promoteAfter"]) =
+        (json!(id), Value::Null, Value::Null);
+    patch_source(cluster, &source);
+}
+
+fn last_demotion(cluster: &ClusterFixture) -> Option<String> {
+    let status = cluster.wait_until("the status", |_| true).resource.status;
+    status?.ha?.demotion?.ids.pop()
+}
+
+fn promote(cluster: &ClusterFixture, policy: &str) {
+    let source = json!({"demote": null, "promote": policy, "promoteAfter": last_demotion(cluster)});
+    patch_source(cluster, &source);
+}
+
+/// Returns the rows, once every instance has them.
+fn wait_until_equal(writer: &ClusterFixture, standby: &ClusterFixture) -> String {
+    let rows = writer.app_sql(ROWS);
+    standby.wait_until("the comparison", |it| it.is_condition_true("SourceMatches"));
+    for cluster in [writer, standby] {
+        cluster.wait_until_healthy();
+        for (pod, _) in cluster.pods() {
+            cluster.wait_for_rows(&cluster.pod_client(&pod), ROWS, &rows);
+        }
+    }
+    rows
+}
+
+/// The UIDs of the data PVCs.
+fn volumes(cluster: &ClusterFixture) -> String {
+    let selector = format!("--selector={}", manifests::labels::ORDINAL);
+    let uids = cluster.kubectl(&[
+        "get",
+        "pvc",
+        &selector,
+        "-o=jsonpath={.items[*].metadata.uid}",
+    ]);
+    assert_ne!(uids, "");
+    uids
+}
+
+fn servers(cluster: &ClusterFixture) -> [String; 2] {
+    ["shop-0", "shop-1"].map(|it| cluster.admin_sql_on(it, "SELECT @@server_uuid"))
+}
+
+fn lock(cluster: &ClusterFixture, table_and_mode: &str) -> BackgroundClient {
+    let client = cluster.service_client("primary");
+    let statements = format!("LOCK TABLES {table_and_mode}; SELECT 'locked';");
+    let mut session = BackgroundClient::start(&mut client.mysql(), &statements);
+    session.wait_for_output("locked");
+    session
+}
+
+#[test]
+fn one_command_moves_the_writes() {
+    let [a, b] = &create_pair("move", &json!({}));
+    let algorithm =
+        "SELECT compression_algorithm FROM performance_schema.replication_connection_configuration";
+    assert_eq!(b.admin_sql(algorithm), "zstd");
+    write_during_moves([a, b], 1, |from, to, _| assert_moves(from, to, ""));
+}
+
+fn declare_user(cluster: &ClusterFixture) {
+    let user = json!({
+        "apiVersion": "mysql.katazuke.dev/v1alpha1", "kind": "MySQLUser",
+        "metadata": {"name": "reports", "namespace": cluster.name.namespace},
+        "spec": {
+            "cluster": "shop", "name": "reports",
+            "password": {"secretKeyRef": {"name": "shop-app", "key": "password"}},
+            "grants": [{"database": "app", "privileges": ["SELECT"]}],
+        },
+    });
+    test_bed().apply_text(&user.to_string()).unwrap();
+}
+
+/// The declared user sees that the event has run on this cluster's primary.
+fn wait_for_event(cluster: &ClusterFixture) {
+    let [user, password, database] = ["reports", PASSWORD, "app"].map(str::to_owned);
+    let login = AppCredentials {
+        user,
+        password,
+        database,
+    };
+    let client = ClientConfig::new(cluster.service_address("primary"), &login);
+    cluster.wait_for_rows(
+        &client,
+        "SELECT server=@@server_uuid FROM runs ORDER BY id DESC LIMIT 1",
+        "1",
+    );
+    cluster.kubectl(&[
+        "wait",
+        "mysqluser/reports",
+        "--for=condition=Ready",
+        "--timeout=90s",
+    ]);
+}
+
+#[test]
+fn there_and_back_with_backups_a_user_and_an_event() {
+    let _store = ObjectStore::start(&test_bed().cluster).unwrap();
+    let spec = json!({"replicas": 2, "backup": {"store": backup::store()}});
+    let [a, b] = &create_pair("round", &spec);
+    declare_user(a);
+    a.app_sql(
+        "CREATE TABLE runs (id SERIAL PRIMARY KEY, server CHAR(36));
+         CREATE EVENT tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO runs (server) VALUES (@@server_uuid)",
+    );
+    wait_for_event(a);
+    assert!(run_move(a, b, "--dry-run").contains("reports"));
+    declare_user(b);
+    for side in [a, b] {
+        side.wait_until("a backup", |it| it.is_condition_true(BACKED_UP));
+    }
+    let identity = || [a, b].map(|it| (volumes(it), servers(it), it.running_instances()));
+    let original = identity();
+    write_during_moves([a, b], 2, |from, to, _| {
+        // The standby logs a transaction of its own.
+        to.admin_sql("FLUSH STATUS");
+        assert_moves(from, to, "");
+        wait_for_event(to);
+    });
+    assert_eq!(identity(), original);
+    a.app_sql("DROP EVENT tick");
+    let changes = "SELECT SUM(changed) FROM (SELECT server<>LAG(server) OVER (ORDER BY id) AS changed FROM runs) AS r";
+    assert_eq!(a.app_sql(changes), "2");
+
+    // Stale manifests.
+    let used = last_demotion(a).unwrap();
+    demote(a, b, &used);
+    a.wait_for_warning(&["SourceIgnored", "already been used"]);
+    patch_source(
+        b,
+        &json!({"demote": null, "promote": "Force", "promoteAfter": null}),
+    );
+    b.wait_for_problem(&["The promotion is ignored"]);
+    patch_source(b, &json!({"promote": null}));
+    a.app_sql("INSERT INTO writes (name) VALUES ('last')");
+    wait_until_equal(a, b);
+
+    let contents = "TABLE writes; TABLE runs";
+    for (side, name) in [(a, "restored-a"), (b, "restored-b")] {
+        backup::wait_until_archived(side, &a.executed_gtids());
+        let copy = ClusterFixture::namespace_only(name);
+        backup::apply_credentials(&copy, SECRET_ACCESS_KEY);
+        copy.apply_spec(&backup::restore_spec(side));
+        backup::wait_until_restored(&copy);
+        assert_eq!(copy.app_sql(contents), a.app_sql(contents));
+        // The peer is writable, so only the restored ID prevents this.
+        demote(&copy, a, &used);
+        copy.wait_for_warning(&["SourceIgnored", "already been used"]);
+    }
+}
+
+fn kill_primary(cluster: &ClusterFixture) {
+    let status = cluster.wait_until("a primary", |it| it.primary().is_some());
+    let before = cluster.running_instances();
+    test_bed()
+        .kill_mysqld(&cluster.name.namespace, status.primary().unwrap())
+        .unwrap();
+    cluster.wait_until("both instances to serve again", |it| {
+        let now = cluster.running_instances();
+        now.len() == 2
+            && now != before
+            && it.primary().is_some()
+            && it.is_condition_true("FailoverPossible")
+    });
+}
+
+#[test]
+fn survives_a_kill_of_the_operator_or_either_primary_at_each_step() {
+    let [a, b] = &create_pair("kills", &json!({"replicas": 2}));
+    a.app_sql("CREATE TABLE held (id INT PRIMARY KEY)");
+    let original = [a, b].map(volumes);
+    write_during_moves([a, b], 3, |from, to, number| {
+        let kill = || match number {
+            0 => test_bed().kill_operator().unwrap(),
+            1 => kill_primary(from),
+            _ => kill_primary(to),
+        };
+        let id = format!("m{number}");
+        let wait_for_lag = || from.wait_for_problem(&["keeps accepting writes", "a second behind"]);
+        let lag = lock(to, "writes READ");
+        demote(from, to, &id);
+        wait_for_lag();
+        // Whichever primary survives holds the demotion back.
+        let early = (number != 1).then(|| lock(from, "held WRITE"));
+        kill();
+        let blocker = early.unwrap_or_else(|| {
+            from.app_sql("DO 1");
+            lock(from, "held WRITE")
+        });
+        drop(lag);
+        wait_for_phase(from, SourcePhase::Demoting);
+        kill();
+        drop(blocker);
+        wait_for_phase(from, SourcePhase::Demoted);
+        kill();
+        promote(to, "WhenDemoted");
+        to.wait_until("the promotion to be recorded", |it| {
+            it.resource
+                .status
+                .as_ref()
+                .and_then(|it| it.ha.as_ref())
+                .is_some_and(|it| !it.standby)
+        });
+        kill();
+        for side in [to, from] {
+            side.wait_until_healthy();
+        }
+    });
+    assert_eq!([a, b].map(volumes), original);
+}
+
+#[test]
+fn cancels_and_returns_after_a_forced_promotion() {
+    let [a, b] = &create_pair("return", &json!({"deletion": {"policy": "Retain"}}));
+    demote(a, a, "wrong-host");
+    a.wait_for_problem(&["leads to this cluster"]);
+    demote(a, b, "cancelled");
+    wait_for_phase(a, SourcePhase::Demoted);
+    assert_moves(a, b, "--cancel");
+    a.app_sql("INSERT INTO writes (name) VALUES ('a')");
+    a.poll_until("the stored ID", || {
+        b.admin_sql("SELECT COUNT(*) FROM mysql.katazuke_demotions WHERE cluster_uid=''") == "1"
+    });
+    wait_until_equal(a, b);
+
+    // The first region is lost, and returns by adoption.
+    let uid = a.uid();
+    a.delete();
+    a.poll_until("the Pods to be deleted", || a.pods().is_empty());
+    b.run_plugin("promote --force --yes");
+    b.app_sql("INSERT INTO writes (name) VALUES ('b')");
+    a.apply_spec(&json!({"adopt": {"clusterUid": uid}, "source": cluster_as_source(b, a)}));
+    assert_eq!(wait_until_equal(b, a), "a\nb");
+    assert_eq!(
+        a.field("mysqlcluster/shop", "/status/ha/demotion/ids/0"),
+        "cancelled"
+    );
+    let refusal = a
+        .service_client("primary")
+        .sql("DELETE FROM writes")
+        .unwrap_err();
+    assert!(refusal.to_string().contains("1290"));
+
+    // Both accept writes, first without and then with a row that only the demoted one has.
+    a.run_plugin("promote --force --yes");
+    a.app_sql("INSERT INTO writes (name) VALUES ('c')");
+    assert_moves(b, a, "--yes");
+    assert_eq!(wait_until_equal(a, b), "a\nb\nc");
+    b.run_plugin("promote --force --yes");
+    let before = a.executed_gtids();
+    let extra = a.app_sql(&format!(
+        "INSERT INTO writes (name) VALUES ('extra'); SELECT GTID_SUBTRACT(@@gtid_executed, '{before}')"
+    ));
+    b.app_sql("INSERT INTO writes (name) VALUES ('d')");
+    let output = run_move(a, b, "--yes");
+    assert!(output.contains(&extra) && output.contains("exit code"));
+    assert_eq!(
+        a.admin_sql(&format!(
+            "SELECT @@super_read_only; SHOW REPLICA STATUS; {ROWS}"
+        )),
+        "1\na\nb\nc\nextra"
+    );
+}
