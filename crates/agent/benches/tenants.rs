@@ -229,6 +229,7 @@ async fn copy(source: &Instance) -> Duration {
     }
     let mut standby = unstarted_cluster().await;
     standby.configure_source(&SourceConfig {
+        compress: false,
         host: "127.0.0.1".to_owned(),
         port: source.mysql_port,
         user: "copier".to_owned(),

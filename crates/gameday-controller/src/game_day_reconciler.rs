@@ -134,7 +134,7 @@ async fn dry_run_safety_checks(
     };
     let mut run = GameDayRun::new(&day.name_any(), spec);
     run.metadata.namespace = day.namespace();
-    let snapshot = observe::observe_run(context, run).await?;
+    let snapshot = Box::pin(observe::observe_run(context, run)).await?;
     Ok(gameday::refusal_reason(&snapshot.observed))
 }
 

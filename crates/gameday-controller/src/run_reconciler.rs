@@ -46,7 +46,7 @@ pub(crate) async fn reconcile(run: Arc<GameDayRun>, context: Arc<Context>) -> Re
     } else {
         None
     };
-    let snapshot = observe_run(&context, run).await?;
+    let snapshot = Box::pin(observe_run(&context, run)).await?;
     match plan(&snapshot.observed) {
         PlanStep::Done => {
             context.remove_run_state(&snapshot.observed.run.uid);

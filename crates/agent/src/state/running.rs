@@ -100,6 +100,8 @@ pub(crate) struct MysqldRuntimeState {
     /// Set while it is open as a standby. Changed to or from `None` only with the command session.
     pub(crate) source: Option<SourceLink>,
     pub(crate) peer_check: wire::demotion::PeerCheck,
+    /// The standby's own transactions that the source lacked at the last sample.
+    pub(crate) own_gtids: gtid::GtidSet,
     /// The exact lag behind the source.
     pub(crate) source_lag_seconds: Option<u64>,
     /// The source may have changed since the current comparison began.

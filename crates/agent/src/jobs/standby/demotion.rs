@@ -5,17 +5,18 @@
 
 use std::{fs, sync::Arc, time::Duration};
 
-use gtid::{Gtid, GtidSet};
+use gtid::GtidSet;
 use tokio::time::sleep;
+use wire::MESSAGE_BYTES_MAX;
 use wire::demotion::{PeerCheck, PeerVerdict, REQUEST_FILE};
-use wire::{EMPTY_TRANSACTIONS_MAX, MESSAGE_BYTES_MAX};
 
 use super::announcement::{self, Announcement};
+use super::own_gtids;
 use super::preflight::{SourceFacts, Target, history_obstacle};
 use super::source::{Source, SourceSession};
 use super::source_state::{is_writable, query_gtids};
 use crate::error::CommandError;
-use crate::operations::{CommandSession, commit_empty, is_serving_writes};
+use crate::operations::is_serving_writes;
 use crate::options::Options;
 use crate::sql::quote;
 use crate::sql::session::{Session, first_text};
@@ -55,11 +56,11 @@ pub(crate) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
                     PeerVerdict::Blocked(cause)
                 });
                 check = PeerCheck { id, verdict };
-            } else if handled != stored {
+            } else if handled != stored || !lock(&running.state).own_gtids.is_empty() {
                 match primary.store_handled(&handled).await {
                     Ok(()) => stored = handled,
                     Err(error) => {
-                        tracing::warn!(%error, "failed to store the IDs of earlier demotions");
+                        tracing::warn!(%error, "failed to store the cluster's history as a standby");
                         sleep(RETRY_INTERVAL).await;
                     }
                 }
@@ -175,20 +176,13 @@ impl Primary<'_> {
         }
     }
 
-    /// Takes over the GTIDs of the standby's own transactions. They changed nothing or only
-    /// corrected the standby, so they must not be replicated here, and they may be purged.
+    /// Takes over the GTIDs of the standby's own transactions.
     async fn settle(&mut self, id: &str, own: &GtidSet) -> Result<(), CommandError> {
         let missing = own.subtract(&self.executed().await?);
         if !missing.is_empty() {
             *self.marked = None;
-            let each = missing.intervals().flat_map(|(uuid, tag, it)| {
-                (it.first()..=it.last())
-                    .filter_map(move |number| Gtid::new(uuid, tag.cloned(), number))
-            });
-            let batch = each.zip(0..EMPTY_TRANSACTIONS_MAX).map(|it| it.0).collect();
-            let mut context = CommandSession::acquire(self.agent, self.running).await?;
             self.require_writable()?;
-            commit_empty::commit_on_primary(&mut context, &batch).await?;
+            own_gtids::skip(self.agent, self.running, &missing).await?;
             return Err(CommandError::failed(
                 "the GTIDs of the other cluster's own transactions are being copied",
             ));
@@ -219,6 +213,7 @@ impl Primary<'_> {
 
     /// Logs nothing if the rows exist.
     async fn store_handled(&mut self, ids: &[String]) -> Result<(), CommandError> {
+        own_gtids::store(self.running, &mut self.local).await?;
         for id in ids {
             self.insert(&quote::literals([id, ""]), "cluster_uid=''")
                 .await?;

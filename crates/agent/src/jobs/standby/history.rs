@@ -63,12 +63,14 @@ pub(super) async fn verify(
         let datadir = agent.options.datadir.clone();
         let origins: Vec<_> = gtids.executed.uuids().chain([gtids.uuid]).collect();
         let read = move || last_logged(&datadir, &origins);
-        // Apart from the last write before a demotion, the standby's own transactions are no-ops.
+        // Apart from the last write before a demotion, the standby's own transactions are no-ops. The
+        // other side may have those as empty transactions, with another time.
         let demotion = agent.published.demotion();
         let no_ops = lock(&require_running(&agent.mysqld_slot)?.binlog).all_no_op_gtids();
         let is_shared = |it: &Witness| {
-            !it.gtid.uuids().any(|uuid| demotion.servers.contains(&uuid))
-                || (demotion.awaits_peer && available.subtract(&no_ops).contains(&it.gtid))
+            let is_own = it.gtid.uuids().any(|uuid| demotion.servers.contains(&uuid));
+            !no_ops.contains(&it.gtid)
+                && (!is_own || (demotion.awaits_peer && available.contains(&it.gtid)))
         };
         run_blocking("read the binary log", read)
             .await?

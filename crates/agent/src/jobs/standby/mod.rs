@@ -9,6 +9,7 @@ mod heartbeats;
 mod history;
 mod logical_copy;
 pub(crate) mod monitor;
+mod own_gtids;
 pub(crate) mod preflight;
 mod provider;
 pub(crate) mod seed;

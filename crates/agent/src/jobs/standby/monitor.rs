@@ -20,7 +20,7 @@ use super::heartbeats::Heartbeats;
 use super::preflight::{SourceFacts, Target, history_obstacle};
 use super::source::{Source, SourceSession};
 use super::writers::{ReadOnly, WriterSearch, query_read_only};
-use super::{comparison, history, source_state};
+use super::{comparison, history, own_gtids, source_state};
 use crate::error::CommandError;
 use crate::operations::CommandSession;
 use crate::operations::replication::stop_receiver;
@@ -283,6 +283,10 @@ impl SourceMonitor<'_> {
                 self.unsaved_since.get_or_insert_with(Instant::now);
             }
             let state = connection.tracker.classify(&sample, self.obstacles.clone());
+            // Another server at the address would lack the source's transactions too.
+            if state == SourceState::Following {
+                lock(&self.running.state).own_gtids = sample.own_gtids();
+            }
             let is_settled = !self.agent.published.demotion().awaits_peer;
             Assessment {
                 announcement: (is_settled && state == SourceState::Following).then(|| {
@@ -316,11 +320,19 @@ impl SourceMonitor<'_> {
             .executed
             .subtract(&lock(&self.running.binlog).all_no_op_gtids());
         let is_writable = source_state::is_writable(peer).await?;
-        Ok(await_peer(
+        if let Some(state) = await_peer(
             &written,
             is_writable,
             &peer.query_gtids("gtid_executed").await?,
-        ))
+        ) {
+            return Ok(Some(state));
+        }
+        let unwanted = own_gtids::read(peer).await?.subtract(&local.executed);
+        if unwanted.is_empty() {
+            return Ok(None);
+        }
+        own_gtids::skip(self.agent, self.running, &unwanted).await?;
+        Ok(Some(SourceState::Connecting))
     }
 
     /// The GTIDs are read after the writers, so they include all that a stopped writer committed.

@@ -425,6 +425,7 @@ impl Cluster {
             members.push(self.member(*ordinal).await);
         }
         let topology = Topology {
+            demotion: wire::demotion::Demotion::default(),
             standby: self.topology().is_some_and(|it| it.standby),
             instances: u32::try_from(self.instances.len()).unwrap(),
             primary: Some(self.member(primary).await),

@@ -296,6 +296,14 @@ fn cancels_and_returns_after_a_forced_promotion() {
     });
     wait_until_equal(a, b);
 
+    // The standby has a transaction of its own that is no longer in its binary log.
+    let log = b.admin_sql("FLUSH STATUS; FLUSH LOCAL BINARY LOGS; SHOW BINARY LOG STATUS");
+    b.admin_sql(&format!(
+        "PURGE BINARY LOGS TO '{}'",
+        log.split('\t').next().unwrap()
+    ));
+    b.run_plugin("compare");
+
     // The first region is lost, and returns by adoption.
     let uid = a.uid();
     a.delete();
