@@ -4855,15 +4855,19 @@ spec:
                 description: Makes the cluster a read-only standby of an external MySQL server, for a migration or disaster recovery. Can be added or removed until the cluster has data, and removed after the promotion. Changes need no restart.
                 properties:
                   accept:
-                    description: 'Risks that do not postpone a WhenCaughtUp promotion. IncompleteComparison: objects that were not compared with the source may differ. PossibleWrites: what privileged accounts write to the read-only source after the promotion is permanently lost. The conditions SourceMatches and SourceWritesStopped name the objects and accounts.'
+                    description: 'Risks that do not postpone a promotion or demotion. PendingComparison: the comparison has not finished, so rows may differ. IncompleteComparison: objects that were not compared with the source may differ. PossibleWrites: what privileged accounts write to the read-only source after the promotion is permanently lost. The conditions SourceMatches and SourceWritesStopped name the objects and accounts.'
                     items:
                       description: A risk that postpones a promotion until it is resolved or accepted.
                       enum:
                       - IncompleteComparison
                       - PossibleWrites
+                      - PendingComparison
                       type: string
                     maxItems: 8
                     type: array
+                  compress:
+                    description: Compresses the replication stream with zstd, which costs CPU time on both servers.
+                    type: boolean
                   copyConnections:
                     description: The most connections with which a logical copy reads from the source, 1 to 16. Defaults to 4.
                     format: int32
@@ -4873,6 +4877,13 @@ spec:
                     x-kubernetes-validations:
                     - message: must be between 1 and 16
                       rule: self >= 1 && self <= 16
+                  demote:
+                    description: Stops the writes, and makes the cluster a standby of the source without a copy. The value is a new request ID of up to 63 letters, digits, dots, hyphens and underscores. Each ID acts once.
+                    maxLength: 63
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a request ID of letters, digits, dots, hyphens and underscores
+                      rule: self.matches(r'^[A-Za-z0-9._-]+$')
                   host:
                     description: DNS name or IPv4 address of the source. For another MySQLCluster, use its primary Service.
                     maxLength: 253
@@ -4903,7 +4914,12 @@ spec:
                     description: When a standby is promoted.
                     enum:
                     - WhenCaughtUp
+                    - WhenDemoted
                     - Force
+                    type: string
+                  promoteAfter:
+                    description: The ID of the cluster's last demotion. If it has had one, promote has no effect without that ID.
+                    maxLength: 63
                     type: string
                   secretName:
                     description: Secret in the same namespace with the keys user and password, and ca.crt if tls is VerifyIdentity or VerifyCA.
@@ -4933,6 +4949,9 @@ spec:
                 - host
                 - secretName
                 type: object
+                x-kubernetes-validations:
+                - message: demote and promote exclude each other; remove the earlier request
+                  rule: '!has(self.demote) || !has(self.promote)'
               storage:
                 description: Data volume of each instance.
                 properties:
@@ -5365,6 +5384,27 @@ spec:
                     - ordinal
                     - volume
                     type: object
+                  demotion:
+                    description: The demotions of this cluster, if any.
+                    properties:
+                      awaitsPeer:
+                        description: The standby has not replicated since its demotion.
+                        type: boolean
+                      ids:
+                        description: The latest handled request IDs, oldest first. A promotion must name the last.
+                        items:
+                          maxLength: 1572864
+                          type: string
+                        maxItems: 65536
+                        type: array
+                      servers:
+                        description: The server UUIDs of the instances at the last demotion.
+                        items:
+                          maxLength: 1572864
+                          type: string
+                        maxItems: 65536
+                        type: array
+                    type: object
                   deposed:
                     description: Former primaries that may have transactions their successor lacks.
                     items:
@@ -5679,6 +5719,10 @@ spec:
                 items:
                   description: The status of one instance.
                   properties:
+                    agentVersion:
+                      description: Katazuke version of the agent, as last reported.
+                      maxLength: 1572864
+                      type: string
                     archives:
                       description: Rolled-back transactions saved on the volume, as last reported.
                       properties:
@@ -5745,6 +5789,10 @@ spec:
                       type: integer
                     message:
                       description: Any problem and the action required.
+                      maxLength: 1572864
+                      type: string
+                    mysqlVersion:
+                      description: Version of the MySQL server, as last reported.
                       maxLength: 1572864
                       type: string
                     name:
@@ -6037,7 +6085,7 @@ spec:
                     minimum: 0.0
                     type: integer
                   phase:
-                    description: Seeding, Waiting (for the primary), Connecting, Following, Unreachable, Stopped, Diverged, CatchingUp, CaughtUp, Promoting or Promoted. status.why has the details.
+                    description: Seeding, Waiting (for the primary), Connecting, Following, Unreachable, Stopped, Diverged, CatchingUp, CaughtUp, Promoting, Promoted, DemotionPending, Demoting or Demoted. status.why has the details.
                     enum:
                     - Seeding
                     - Waiting
@@ -6050,6 +6098,9 @@ spec:
                     - CaughtUp
                     - Promoting
                     - Promoted
+                    - DemotionPending
+                    - Demoting
+                    - Demoted
                     type: string
                 required:
                 - phase
@@ -6131,10 +6182,10 @@ spec:
           rule: '!has(self.spec.restore) || (has(oldSelf.spec.restore) && (self.spec.restore == oldSelf.spec.restore || !has(oldSelf.status) || !has(oldSelf.status.restore) || (has(oldSelf.status.restore.targetHash) && !(oldSelf.status.restore.phase in [''Initializing'', ''Succeeded'']))))'
         - message: 'spec.restore: cannot be removed before the restore has succeeded, because the cluster would start empty; to cancel the restore, delete the MySQLCluster'
           rule: has(self.spec.restore) || !has(oldSelf.spec.restore) || (has(oldSelf.status) && has(oldSelf.status.restore) && oldSelf.status.restore.phase == 'Succeeded')
-        - message: 'spec.source: can only be added before the cluster has data; create a new MySQLCluster'
-          rule: '!has(self.spec.source) || has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.ha) && has(oldSelf.status.ha.standby) && oldSelf.status.ha.standby) || (has(oldSelf.status) && has(oldSelf.status.situation) && oldSelf.status.situation == ''Bootstrapping'' && !(has(oldSelf.status.ha) && has(oldSelf.status.ha.primary)) && !has(oldSelf.status.restore) && !has(oldSelf.spec.restore) && !has(oldSelf.spec.adopt))'
+        - message: 'spec.source: can only be added before the cluster has data; set spec.source.demote too, or create a new MySQLCluster'
+          rule: '!has(self.spec.source) || has(oldSelf.spec.source) || has(self.spec.source.demote) || (has(oldSelf.status) && has(oldSelf.status.ha) && has(oldSelf.status.ha.standby) && oldSelf.status.ha.standby) || (has(oldSelf.status) && has(oldSelf.status.situation) && oldSelf.status.situation == ''Bootstrapping'' && !(has(oldSelf.status.ha) && has(oldSelf.status.ha.primary)) && !has(oldSelf.status.restore) && !has(oldSelf.spec.restore) && !has(oldSelf.spec.adopt))'
         - message: 'spec.source: cannot be removed from a standby; first run kubectl katazuke promote, or set spec.source.promote'
-          rule: has(self.spec.source) || !has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.source) && oldSelf.status.source.phase == 'Promoted') || (has(oldSelf.status) && has(oldSelf.status.situation) && oldSelf.status.situation == 'Bootstrapping' && !(has(oldSelf.status.ha) && has(oldSelf.status.ha.primary)) && !has(oldSelf.status.restore) && !has(oldSelf.spec.restore) && !has(oldSelf.spec.adopt))
+          rule: has(self.spec.source) || !has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.source) && oldSelf.status.source.phase in ['Promoted', 'DemotionPending'] && !(has(oldSelf.status) && has(oldSelf.status.ha) && has(oldSelf.status.ha.standby) && oldSelf.status.ha.standby)) || (has(oldSelf.status) && has(oldSelf.status.situation) && oldSelf.status.situation == 'Bootstrapping' && !(has(oldSelf.status.ha) && has(oldSelf.status.ha.primary)) && !has(oldSelf.status.restore) && !has(oldSelf.spec.restore) && !has(oldSelf.spec.adopt))
     served: true
     storage: true
     subresources:

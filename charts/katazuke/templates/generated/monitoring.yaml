@@ -163,14 +163,21 @@ spec:
         ) == 1
         unless on (namespace, cluster) katazuke:cluster_planned
       record: katazuke:cluster_condition_false
+    - expr: |
+        katazuke:cluster_condition_false{condition="Available"}
+        unless on (namespace, cluster) (
+          last_over_time(katazuke_cluster_source_phase{phase="Diverged"}[90s])
+          and on (namespace, cluster) last_over_time(katazuke_cluster_situation{situation="Degraded"}[90s])
+        )
+      record: katazuke:cluster_unavailable
     - alert: KatazukeWritesUnavailable
       annotations:
-        description: Writes have been unavailable for two minutes, and Katazuke has not been able to fail over or restart the primary safely. Check status.why, then restore the instances, nodes or disk space it names.
+        description: Writes have been unavailable for two minutes, and Katazuke has not been able to fail over or restart the primary safely. Check status.why, then restore the instances, nodes or disk space it names. If the cluster is demoted, finish or cancel the move instead.
         runbook: docs/runbooks/KatazukeWritesUnavailable.md
         summary: MySQL cluster {{ "{{" }} $labels.namespace }}/{{ "{{" }} $labels.cluster }} is not accepting writes {{ "{{" }}- with printf "katazuke_cluster_situation{namespace='%s',cluster='%s'}" $labels.namespace $labels.cluster | query }} ({{ "{{" }} . | first | label "situation" }}){{ "{{" }} end }}
       expr: |
         (
-          katazuke:cluster_condition_false{condition="Available"}
+          katazuke:cluster_unavailable
           or on (namespace, cluster)
             label_replace(
               max by (namespace, cluster) (katazuke_cluster_situation{situation="PrimaryUnclear"}),
@@ -275,6 +282,42 @@ spec:
       for: 24h
       labels:
         severity: warning
+    - alert: KatazukeSourceLost
+      annotations:
+        description: The standby cannot be promoted without the risk of losing writes. Correct the cause in status.why before the source purges the binary logs that the standby needs.
+        runbook: docs/runbooks/KatazukeSourceLost.md
+        summary: The standby MySQL cluster {{ "{{" }} $labels.namespace }}/{{ "{{" }} $labels.cluster }} is not following its source {{ "{{" }}- with printf "katazuke_cluster_source_phase{namespace='%s',cluster='%s'}" $labels.namespace $labels.cluster | query }} ({{ "{{" }} . | first | label "phase" }}){{ "{{" }} end }}
+      expr: |
+        max by (namespace, cluster) (
+          last_over_time(katazuke_cluster_source_phase{phase=~"Connecting|Demoted|Diverged|Stopped|Unreachable"}[90s])
+        )
+        unless on (namespace, cluster) katazuke:cluster_planned
+      for: 10m
+      labels:
+        severity: warning
+    - alert: KatazukeStandbyLag
+      annotations:
+        description: Its reads are stale, and a promotion must wait until it catches up. Check for a long transaction, a slow disk or a slow network.
+        runbook: docs/runbooks/KatazukeStandbyLag.md
+        summary: The standby MySQL cluster {{ "{{" }} $labels.namespace }}/{{ "{{" }} $labels.cluster }} is at least {{ "{{" }} $value | humanizeDuration }} behind its source
+      expr: |
+        max by (namespace, cluster) (last_over_time(katazuke_cluster_source_lag_seconds[90s])) > 300
+        unless on (namespace, cluster) katazuke:cluster_progressing
+        unless on (namespace, cluster) katazuke:cluster_planned
+      for: 15m
+      labels:
+        severity: warning
+    - alert: KatazukeSourceIgnored
+      annotations:
+        description: The cluster does not replicate from spec.source. If clients write to both, their data diverges. Remove spec.source, or demote the cluster.
+        runbook: docs/runbooks/KatazukeSourceIgnored.md
+        summary: MySQL cluster {{ "{{" }} $labels.namespace }}/{{ "{{" }} $labels.cluster }} accepts writes although its spec describes a standby
+      expr: |
+        max by (namespace, cluster) (last_over_time(katazuke_cluster_source_ignored[90s])) == 1
+        unless on (namespace, cluster) katazuke:cluster_planned
+      for: 10m
+      labels:
+        severity: warning
     - alert: KatazukeClusterUnhealthy
       annotations:
         description: Automatic recovery usually takes minutes but has not completed. Check status.why and status.instances for the cause.
@@ -282,6 +325,7 @@ spec:
         summary: MySQL cluster {{ "{{" }} $labels.namespace }}/{{ "{{" }} $labels.cluster }} has not been Healthy for an hour {{ "{{" }}- with printf "katazuke_cluster_situation{namespace='%s',cluster='%s'}" $labels.namespace $labels.cluster | query }} ({{ "{{" }} . | first | label "situation" }}){{ "{{" }} end }}
       expr: |
         katazuke:cluster_condition_false{condition="Healthy"}
+        unless on (namespace, cluster) ALERTS{alertname=~"KatazukeSourceLost|KatazukeStandbyLag", alertstate="firing"}
         unless on (namespace, cluster) katazuke:cluster_progressing
         unless on (namespace, cluster) katazuke_cluster_situation{situation="PrimaryUnclear"}
       for: 1h
@@ -447,7 +491,7 @@ spec:
         summary: Binary log archiving of MySQL cluster {{ "{{" }} $labels.namespace }}/{{ "{{" }} $labels.cluster }} has stalled
       expr: |
         katazuke:backup_condition_false{condition="Archiving"}
-        unless on (namespace, cluster) katazuke:cluster_condition_false{condition="Available"}
+        unless on (namespace, cluster) katazuke:cluster_unavailable
       for: 10m
       labels:
         severity: warning
