@@ -115,7 +115,9 @@ fn servers(cluster: &ClusterFixture) -> [String; 2] {
 }
 
 fn lock(cluster: &ClusterFixture, table_and_mode: &str) -> BackgroundClient {
-    let client = cluster.service_client("primary");
+    // After a failover, the Service briefly has both primaries.
+    let status = cluster.wait_until("a primary", |it| it.primary().is_some());
+    let client = cluster.pod_client(status.primary().unwrap());
     let statements = format!("LOCK TABLES {table_and_mode}; SELECT 'locked';");
     let mut session = BackgroundClient::start(&mut client.mysql(), &statements);
     session.wait_for_output("locked");
@@ -129,6 +131,19 @@ fn one_command_moves_the_writes() {
         "SELECT compression_algorithm FROM performance_schema.replication_connection_configuration";
     assert_eq!(b.admin_sql(algorithm), "zstd");
     write_during_moves([a, b], 1, |from, to, _| assert_moves(from, to, ""));
+}
+
+/// Also prints the figures for docs/performance.md.
+#[test]
+fn repeats_with_ten_times_the_data() {
+    let [a, b] = &create_pair("sizes", &json!({"replicas": 2, "storage": {"size": "1Gi"}}));
+    a.app_sql("CREATE TABLE ballast (id SERIAL PRIMARY KEY, v BLOB)");
+    let megabyte = "INSERT INTO ballast (v) WITH RECURSIVE n (i) AS (SELECT 1 UNION SELECT i+1 FROM n \
+         WHERE i<1000) SELECT RANDOM_BYTES(1000) FROM n;";
+    for added in [10, 90] {
+        a.app_sql(&format!("DELETE FROM writes; {}", megabyte.repeat(added)));
+        write_during_moves([a, b], 4, |from, to, _| assert_moves(from, to, ""));
+    }
 }
 
 fn declare_user(cluster: &ClusterFixture) {
@@ -256,10 +271,7 @@ fn survives_a_kill_of_the_operator_or_either_primary_at_each_step() {
         // Whichever primary survives holds the demotion back.
         let early = (number != 1).then(|| lock(from, "held WRITE"));
         kill();
-        let blocker = early.unwrap_or_else(|| {
-            from.app_sql("DO 1");
-            lock(from, "held WRITE")
-        });
+        let blocker = early.unwrap_or_else(|| lock(from, "held WRITE"));
         drop(lag);
         wait_for_phase(from, SourcePhase::Demoting);
         kill();
