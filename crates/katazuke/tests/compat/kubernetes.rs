@@ -76,7 +76,7 @@ fn remove_widened_privilege_rules(released: &mut Value) {
 }
 
 /// Their replacements have the same alternatives, and also admit a change while the cluster has no
-/// data. See the `restore-` and `-before-start` cases in `crates/api/tests/specs`.
+/// data, or for a demotion. See the `restore-`, `source-` and `-before-start` cases in `crates/api/tests/specs`.
 fn remove_widened_transition_rules(released: &mut Value) {
     for (object, marker) in [
         ("", "oldSelf.spec.source"),
@@ -92,7 +92,8 @@ fn remove_widened_transition_rules(released: &mut Value) {
         if let Some(Value::Array(rules)) = released.pointer_mut(&path) {
             rules.retain(|it| {
                 let rule = it["rule"].as_str().unwrap();
-                let is_replacement = rule.contains("'Bootstrapping'");
+                let is_replacement =
+                    rule.contains("'Bootstrapping'") && !rule.contains("oldSelf.spec.source");
                 is_replacement || !rule.contains(marker)
             });
         }

@@ -2,14 +2,14 @@
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use e2e::{ClusterFixture, Undo};
 
 use super::wait_until_equal;
 
 /// Limits the load.
-const PAUSE: Duration = Duration::from_millis(150);
+const PAUSE: &str = "DO SLEEP(0.15)";
 
 /// Calls `move_to(from, to, number)` for alternating directions. Checks that the writer changed once
 /// for each call, and that every instance has every acknowledged row.
@@ -24,7 +24,9 @@ pub(super) fn write_during_moves(
         for number in (0..10_000).take_while(|_| !is_done.load(SeqCst)) {
             let name = format!("{side}-{number}");
             if client
-                .sql(&format!("INSERT INTO writes (name) VALUES ('{name}')"))
+                .sql(&format!(
+                    "{PAUSE}; INSERT INTO writes (name) VALUES ('{name}')"
+                ))
                 .is_ok()
             {
                 acknowledged
@@ -32,7 +34,6 @@ pub(super) fn write_during_moves(
                     .unwrap()
                     .push((side, name, Instant::now()));
             }
-            std::thread::sleep(PAUSE);
         }
     };
     let wait_for_write = |side: usize| {
