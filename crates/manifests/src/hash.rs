@@ -16,7 +16,7 @@ use crate::validate::ValidatedCluster;
 /// different Pod. An older version does not trigger a restart.
 pub const TEMPLATE_ANNOTATION: &str = "mysql.katazuke.dev/template";
 /// The builder's version.
-pub(crate) const TEMPLATE_VERSION: u32 = 6;
+pub(crate) const TEMPLATE_VERSION: u32 = 7;
 /// The first version whose agent supports `spec.tls.secretName`.
 const SERVER_CERTIFICATE_VERSION: u32 = 4;
 /// The first version whose agent accepts proxies.
