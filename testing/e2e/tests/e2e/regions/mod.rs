@@ -13,6 +13,8 @@ use crate::standby::{cluster_as_source, create_account, wait_for_phase};
 use client::write_during_moves;
 
 const ROWS: &str = "SELECT name FROM app.writes ORDER BY id";
+/// Unlike a table lock, it does not block the comparison. It ends with its client.
+const LONG_STATEMENT: &str = "SELECT 'locked'; REPLACE INTO held SELECT SLEEP(500);";
 const PASSWORD: &str = "Same-in-both-regions-1";
 
 /// Returns a writable cluster and its standby.
@@ -114,12 +116,11 @@ fn servers(cluster: &ClusterFixture) -> [String; 2] {
     ["shop-0", "shop-1"].map(|it| cluster.admin_sql_on(it, "SELECT @@server_uuid"))
 }
 
-fn lock(cluster: &ClusterFixture, table_and_mode: &str) -> BackgroundClient {
+fn lock(cluster: &ClusterFixture, statements: &str) -> BackgroundClient {
     // After a failover, the Service briefly has both primaries.
     let status = cluster.wait_until("a primary", |it| it.primary().is_some());
     let client = cluster.pod_client(status.primary().unwrap());
-    let statements = format!("LOCK TABLES {table_and_mode}; SELECT 'locked';");
-    let mut session = BackgroundClient::start(&mut client.mysql(), &statements);
+    let mut session = BackgroundClient::start(&mut client.mysql(), statements);
     session.wait_for_output("locked");
     session
 }
@@ -265,13 +266,13 @@ fn survives_a_kill_of_the_operator_or_either_primary_at_each_step() {
         };
         let id = format!("m{number}");
         let wait_for_lag = || from.wait_for_problem(&["keeps accepting writes", "a second behind"]);
-        let lag = lock(to, "writes READ");
+        let lag = lock(to, "LOCK TABLES writes READ; SELECT 'locked';");
         demote(from, to, &id);
         wait_for_lag();
         // Whichever primary survives holds the demotion back.
-        let early = (number != 1).then(|| lock(from, "held WRITE"));
+        let early = (number != 1).then(|| lock(from, LONG_STATEMENT));
         kill();
-        let blocker = early.unwrap_or_else(|| lock(from, "held WRITE"));
+        let blocker = early.unwrap_or_else(|| lock(from, LONG_STATEMENT));
         drop(lag);
         wait_for_phase(from, SourcePhase::Demoting);
         kill();
