@@ -35,7 +35,7 @@ pub struct SourceSpec {
     /// Compresses the replication stream with zstd, which costs CPU time on both servers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub compress: bool,
-    /// Stops the writes, and makes the cluster a standby of the source without a copy. The value is a new request ID of up to 63 letters, digits, dots, hyphens and underscores. Each ID acts once.
+    /// Stops the writes, and makes the cluster a standby of the source without a copy. The value is a new request ID of up to 63 letters, digits, dots, hyphens and underscores. Each ID acts once, and overrides a promote whose promoteAfter does not name it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub demote: Option<String>,
     /// The ID of the cluster's last demotion. If it has had one, promote has no effect without that ID.
@@ -47,6 +47,21 @@ pub struct SourceSpec {
     /// Risks that do not postpone a promotion or demotion. PendingComparison: the comparison has not finished, so rows may differ. IncompleteComparison: objects that were not compared with the source may differ. PossibleWrites: what privileged accounts write to the read-only source after the promotion is permanently lost. The conditions SourceMatches and SourceWritesStopped name the objects and accounts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accept: Vec<PromotionRisk>,
+}
+
+impl crate::MySQLCluster {
+    /// `spec.source.demote`, unless it has been handled or a promotion names it. Both requests can
+    /// be present, because server-side apply does not remove the field of another manager.
+    pub fn open_demotion(&self) -> Option<&String> {
+        let source = self.spec.source.as_ref()?;
+        let id = source.demote.as_ref()?;
+        let handled = self
+            .status
+            .as_ref()
+            .and_then(|it| it.ha.as_ref()?.demotion.as_ref());
+        let is_cancelled = source.promote.is_some() && source.promote_after == source.demote;
+        (!is_cancelled && handled.is_none_or(|it| !it.ids.contains(id))).then_some(id)
+    }
 }
 
 const fn default_port() -> i32 {
@@ -159,17 +174,12 @@ const HAS_NO_DATA: &str = "has(oldSelf.status) && has(oldSelf.status.situation) 
 
 const IS_STANDBY: &str = "has(oldSelf.status) && has(oldSelf.status.ha) && has(oldSelf.status.ha.standby) && oldSelf.status.ha.standby";
 
-pub(crate) fn rules() -> [CelRule; 10] {
+pub(crate) fn rules() -> [CelRule; 9] {
     [
         rule(
             "spec.source.demote",
             "self.matches(r'^[A-Za-z0-9._-]+$')",
             "must be a request ID of letters, digits, dots, hyphens and underscores",
-        ),
-        rule(
-            "spec.source",
-            "!has(self.demote) || !has(self.promote)",
-            "demote and promote exclude each other; remove the earlier request",
         ),
         rule(
             "spec.source.host",
@@ -215,7 +225,7 @@ pub(crate) fn rules() -> [CelRule; 10] {
                 "has(self.spec.source) || !has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.source) && oldSelf.status.source.phase in ['Promoted', 'DemotionPending'] && !({IS_STANDBY})) || ({HAS_NO_DATA})"
             ),
             "spec.source: cannot be removed from a standby; first run kubectl katazuke promote, \
-             or set spec.source.promote",
+             or set spec.source.promote. To undo a move between regions, move back instead",
         ),
     ]
 }

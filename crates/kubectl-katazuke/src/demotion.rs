@@ -25,9 +25,7 @@ pub(crate) fn last_demotion(cluster: &MySQLCluster) -> Option<&String> {
 
 /// The ID of a demotion that is requested, but not yet recorded.
 pub(crate) fn pending_demotion(cluster: &MySQLCluster) -> Option<&String> {
-    let id = cluster.spec.source.as_ref()?.demote.as_ref()?;
-    let is_used = demotions(cluster).is_some_and(|it| it.ids.contains(id));
-    (!is_used && !is_standby(cluster)).then_some(id)
+    cluster.open_demotion().filter(|_| !is_standby(cluster))
 }
 
 /// A standby's `spec.source.promote`, unless the operator ignores it.

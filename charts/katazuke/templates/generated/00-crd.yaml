@@ -4878,7 +4878,7 @@ spec:
                     - message: must be between 1 and 16
                       rule: self >= 1 && self <= 16
                   demote:
-                    description: Stops the writes, and makes the cluster a standby of the source without a copy. The value is a new request ID of up to 63 letters, digits, dots, hyphens and underscores. Each ID acts once.
+                    description: Stops the writes, and makes the cluster a standby of the source without a copy. The value is a new request ID of up to 63 letters, digits, dots, hyphens and underscores. Each ID acts once, and overrides a promote whose promoteAfter does not name it.
                     maxLength: 63
                     type: string
                     x-kubernetes-validations:
@@ -4949,9 +4949,6 @@ spec:
                 - host
                 - secretName
                 type: object
-                x-kubernetes-validations:
-                - message: demote and promote exclude each other; remove the earlier request
-                  rule: '!has(self.demote) || !has(self.promote)'
               storage:
                 description: Data volume of each instance.
                 properties:
@@ -6184,7 +6181,7 @@ spec:
           rule: has(self.spec.restore) || !has(oldSelf.spec.restore) || (has(oldSelf.status) && has(oldSelf.status.restore) && oldSelf.status.restore.phase == 'Succeeded')
         - message: 'spec.source: can only be added before the cluster has data; set spec.source.demote too, or create a new MySQLCluster'
           rule: '!has(self.spec.source) || has(oldSelf.spec.source) || has(self.spec.source.demote) || (has(oldSelf.status) && has(oldSelf.status.ha) && has(oldSelf.status.ha.standby) && oldSelf.status.ha.standby) || (has(oldSelf.status) && has(oldSelf.status.situation) && oldSelf.status.situation == ''Bootstrapping'' && !(has(oldSelf.status.ha) && has(oldSelf.status.ha.primary)) && !has(oldSelf.status.restore) && !has(oldSelf.spec.restore) && !has(oldSelf.spec.adopt))'
-        - message: 'spec.source: cannot be removed from a standby; first run kubectl katazuke promote, or set spec.source.promote'
+        - message: 'spec.source: cannot be removed from a standby; first run kubectl katazuke promote, or set spec.source.promote. To undo a move between regions, move back instead'
           rule: has(self.spec.source) || !has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.source) && oldSelf.status.source.phase in ['Promoted', 'DemotionPending'] && !(has(oldSelf.status) && has(oldSelf.status.ha) && has(oldSelf.status.ha.standby) && oldSelf.status.ha.standby)) || (has(oldSelf.status) && has(oldSelf.status.situation) && oldSelf.status.situation == 'Bootstrapping' && !(has(oldSelf.status.ha) && has(oldSelf.status.ha.primary)) && !has(oldSelf.status.restore) && !has(oldSelf.spec.restore) && !has(oldSelf.spec.adopt))
     served: true
     storage: true

@@ -1,5 +1,4 @@
-# refused: demote and promote exclude each other
-# at: spec.source
+# accepted: another field manager can have left the earlier request
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -196,8 +196,12 @@ impl<B: Backend> Run<'_, B> {
             return Err(PluginError::failed(pair.from.why()).into());
         }
         if self.args.dry_run {
-            self.print(out, "The checks have passed. Nothing was changed.")
-                .await?;
+            self.print(
+                out,
+                "The checks have passed. Nothing was changed. The login at --host is \
+                 tested only in the move, before writes stop.",
+            )
+            .await?;
             return Ok(Outcome::Finished);
         }
         if let Some(message) = plan.wait {

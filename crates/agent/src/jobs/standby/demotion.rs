@@ -119,7 +119,10 @@ impl Primary<'_> {
             Err(error) if error.code() != Some(ER_NO_SUCH_TABLE) => return Err(error.into()),
             Ok(_) | Err(_) => {}
         }
-        let mut peer = Source::read(&self.agent.options)?.connect().await?;
+        let connected = Source::read(&self.agent.options)?.connect().await;
+        let mut peer = connected.map_err(|it| {
+            CommandError::Failed(format!("{it}. Check spec.source.host and its Secret"))
+        })?;
         let verdict = self.check_peer(id, &mut peer).await;
         peer.close().await;
         verdict

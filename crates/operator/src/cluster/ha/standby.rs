@@ -1,6 +1,8 @@
 //! Converts a standby's source between the API, the agent protocol and core.
 
-use api::{ClusterWarning, PromotionPolicy, PromotionRisk, SourcePhase, SourceSpec, SourceStatus};
+use api::{
+    ClusterWarning, MySQLCluster, PromotionPolicy, PromotionRisk, SourcePhase, SourceStatus,
+};
 use katazuke_core::Observed;
 use katazuke_core::observed::{
     AcceptedRisks, Comparison, PeerCheck, PeerVerdict, SourceLink, SourceRequest, SourceState,
@@ -10,18 +12,30 @@ use katazuke_core::replication::demotion;
 use katazuke_core::replication::standby::{is_promoting, source_link};
 use wire::source as reported;
 
-pub(super) fn convert_request(source: &SourceSpec) -> SourceRequest {
+pub(super) fn convert_request(cluster: &MySQLCluster) -> Option<SourceRequest> {
+    let source = cluster.spec.source.as_ref()?;
     let accepted = AcceptedRisks {
         incomplete_comparison: source.accept.contains(&PromotionRisk::IncompleteComparison),
         possible_writes: source.accept.contains(&PromotionRisk::PossibleWrites),
         pending_comparison: source.accept.contains(&PromotionRisk::PendingComparison),
     };
-    match source.promote {
-        _ if source.demote.is_some() => SourceRequest::Demote(accepted),
-        None => SourceRequest::Follow,
-        Some(PromotionPolicy::WhenCaughtUp) => SourceRequest::Promote(accepted),
-        Some(PromotionPolicy::WhenDemoted) => SourceRequest::PromoteWhenDemoted(accepted),
-        Some(PromotionPolicy::Force) => SourceRequest::ForcePromote,
+    Some(
+        match source.promote.filter(|_| cluster.open_demotion().is_none()) {
+            None if source.demote.is_some() => SourceRequest::Demote(accepted),
+            None => SourceRequest::Follow,
+            Some(PromotionPolicy::WhenCaughtUp) => SourceRequest::Promote(accepted),
+            Some(PromotionPolicy::WhenDemoted) => SourceRequest::PromoteWhenDemoted(accepted),
+            Some(PromotionPolicy::Force) => SourceRequest::ForcePromote,
+        },
+    )
+}
+
+pub(super) fn demotion_id(cluster: &MySQLCluster) -> Option<String> {
+    let source = cluster.spec.source.as_ref()?;
+    if convert_request(cluster)?.is_promotion() {
+        source.promote_after.clone()
+    } else {
+        source.demote.clone()
     }
 }
 
@@ -136,6 +150,8 @@ pub(super) fn source_status(
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
@@ -152,6 +168,29 @@ mod tests {
             (link.comparison, link.writers),
             (incomplete, Writers::Unchecked)
         );
+    }
+
+    #[test]
+    fn a_promotion_beside_a_demotion_never_borrows_its_id() {
+        for (demote, after, is_promotion, id) in [
+            ("new", None, false, Some("new")),
+            ("new", Some("used"), false, Some("new")),
+            ("new", Some("new"), true, Some("new")),
+            ("used", None, true, None),
+            ("used", Some("used"), true, Some("used")),
+        ] {
+            let source = json!({"host": "h", "secretName": "s", "promote": "Force", "demote": demote, "promoteAfter": after});
+            let ha = json!({"version": 2, "epoch": 1, "k": 0, "acknowledge": "Received", "demotion": {"ids": ["used"]}});
+            let spec = json!({"image": "mysql:9.7", "storage": {"size": "1Gi"}, "source": source});
+            let cluster = json!({"metadata": {}, "spec": spec, "status": {"ha": ha}});
+            let cluster = serde_json::from_value(cluster).unwrap();
+            assert_eq!(
+                convert_request(&cluster).unwrap().is_promotion(),
+                is_promotion,
+                "{source}"
+            );
+            assert_eq!(demotion_id(&cluster).as_deref(), id, "{source}");
+        }
     }
 
     #[test]

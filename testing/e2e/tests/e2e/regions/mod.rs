@@ -302,6 +302,8 @@ fn cancels_and_returns_after_a_forced_promotion() {
     a.wait_for_problem(&["leads to this cluster"]);
     demote(a, b, "cancelled");
     wait_for_phase(a, SourcePhase::Demoted);
+    patch_source(a, &json!({"promote": "Force"}));
+    a.wait_for_problem(&["The promotion is ignored"]);
     assert_moves(a, b, "--cancel");
     a.app_sql("INSERT INTO writes (name) VALUES ('a')");
     a.poll_until("the stored ID", || {

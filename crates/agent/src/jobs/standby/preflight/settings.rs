@@ -142,7 +142,12 @@ pub(super) fn check(facts: &SourceFacts, standby: &Standby, report: &mut Report)
         let finding = Finding::new("SourcePacketsTooLarge", message);
         report.obstacles.push(finding);
     }
-    let compared = COMPARED.into_iter();
+    // The standby that a demoted cluster waits for has suspended its scheduler.
+    let is_suspended =
+        |name| name == "event_scheduler" && facts.variable("super_read_only") == "ON";
+    let compared = COMPARED
+        .into_iter()
+        .filter(|(name, _)| !is_suspended(*name));
     let differing = compared
         .filter(|(name, default)| differs(facts, standby, name, default))
         .map(|(name, _)| format!("{name}: \"{}\"", facts.variable(name)));

@@ -155,11 +155,8 @@ fn convert_spec(cluster: &MySQLCluster, replicas: u32) -> Spec {
         keep_archive_seconds: api::parse_duration_seconds(&spec.rebuild.keep_archive_for)
             .unwrap_or(0),
         adopts: is_adoption_requested(cluster),
-        source: spec.source.as_ref().map(super::standby::convert_request),
-        demotion_id: spec
-            .source
-            .as_ref()
-            .and_then(|it| it.demote.clone().or(it.promote_after.clone())),
+        source: super::standby::convert_request(cluster),
+        demotion_id: super::standby::demotion_id(cluster),
         mode,
     }
 }

@@ -27,10 +27,11 @@ pub(crate) type SourceFiles = BTreeMap<&'static str, String>;
 pub(crate) fn active_source(resource: &MySQLCluster) -> Option<&SourceSpec> {
     let record = stored_ha_record(resource);
     let is_promoted = record.is_some_and(|it| it.primary.is_some() && !it.standby);
-    let handled = record.and_then(|it| it.demotion.as_ref());
-    let is_new = |id: &String| handled.is_none_or(|it| !it.ids.contains(id));
-    let source = resource.spec.source.as_ref();
-    source.filter(|it| !is_promoted || it.demote.as_ref().is_some_and(is_new))
+    resource
+        .spec
+        .source
+        .as_ref()
+        .filter(|_| !is_promoted || resource.open_demotion().is_some())
 }
 
 /// Returns what to distribute. If the user's Secret is unusable, the last copy stays in effect.
