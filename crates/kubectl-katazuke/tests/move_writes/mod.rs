@@ -244,7 +244,7 @@ async fn does_not_renew_a_promotion_that_is_being_cancelled() {
     let withdraw = || {
         world
             .to
-            .change(|it| it["spec"]["source"]["promote"] = Value::Null)
+            .change(|it| it["spec"]["source"]["promote"] = Value::Null);
     };
     let crash = CrashInjector::default();
     let (output, code) = world.run_with(MOVE, &crash, withdraw).await.unwrap();
