@@ -35,7 +35,8 @@ async fn main() {
     }
     let backups = Backups::new().await;
     backups.route_to(&cluster, 0);
-    let archiver = backups.start_archiver(&cluster);
+    // The default of `archiveEvery`.
+    let archiver = backups.start_archiver_every(&cluster, 5);
     archiver.wait_for_round().await;
     backups.create(&cluster, &[0], &["--name=base"]).await;
     let checksum = "CHECKSUM TABLE shop.t";

@@ -150,6 +150,8 @@ pub struct ArchiveOptions {
     /// How long to keep archiving after SIGTERM, in case the primary is being stopped too.
     #[arg(long, default_value_t = 20)]
     pub(crate) shutdown_delay_seconds: u32,
+    #[arg(long, hide = true, default_value = layout::TMP_DIR)]
+    pub(crate) tmp_dir: PathBuf,
     /// Directory that contains the backup account's TLS certificate.
     #[arg(long, default_value = layout::TLS_DIR)]
     pub(crate) tls_dir: PathBuf,

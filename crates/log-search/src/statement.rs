@@ -68,11 +68,14 @@ impl<'a> Statement<'a> {
         }
     }
 
-    /// Whether the table can have other rows afterward.
+    /// Whether the table can have other rows afterward, or its columns other types or positions.
     pub fn may_change_rows(&self, database: &str, table: &str) -> bool {
         let is_harmless = |it: &Kind| matches!(it, Kind::Ddl | Kind::Create | Kind::Alter);
         let pattern = TablePattern::of(database, table);
-        if self.kinds().iter().all(is_harmless) || !self.may_affect(&pattern) {
+        let redefines = self.is(0, "ALTER")
+            && self.is(1, "TABLE")
+            && self.has("MODIFY|CHANGE|CONVERT|FIRST|AFTER");
+        if (!redefines && self.kinds().iter().all(is_harmless)) || !self.may_affect(&pattern) {
             return false;
         }
         let moves = |it| self.is(it, "RENAME|EXCHANGE") && !self.is(it + 1, "INDEX|KEY");
@@ -82,7 +85,8 @@ impl<'a> Statement<'a> {
         // The names after the altered table are those of columns, indexes and parent tables.
         let length = if self.is(3, ".") { 5 } else { 3 };
         let tokens = self.tokens.iter().take(length).copied().collect();
-        (self.drops_data() || self.has("TRUNCATE")) && Self { tokens, ..*self }.may_affect(&pattern)
+        (redefines || self.drops_data() || self.has("TRUNCATE"))
+            && Self { tokens, ..*self }.may_affect(&pattern)
     }
 
     pub(crate) fn may_affect(&self, pattern: &TablePattern) -> bool {
@@ -166,6 +170,9 @@ mod tests {
             ("ALTER TABLE u DROP COLUMN t", false),
             ("DROP INDEX a ON t", false),
             ("TRUNCATE e.t", false),
+            ("ALTER TABLE t ADD c INT", false),
+            ("ALTER TABLE u ADD c INT AFTER t", false),
+            ("ALTER TABLE t ADD c INT FIRST", true),
             ("ALTER TABLE d.t DROP PARTITION p", true),
             ("ALTER TABLE u EXCHANGE PARTITION p WITH TABLE t", true),
             ("DELETE FROM T", true),

@@ -1,8 +1,32 @@
-//! Turns the primary key values of a row event into SQL literals.
+//! Turns the key values of a row event into SQL literals.
 
 use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
+
+use crate::Name;
+
+/// Selects keys in the row events of a table, to find the saved rows that they concern.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Watch {
+    pub name: Name,
+    pub key: LoggedKey,
+    pub scope: Scope,
+    /// The quoted columns of the saved rows that correspond to [`LoggedKey::prefix`].
+    pub columns: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Scope {
+    /// The keys that updated and deleted rows had.
+    Old,
+    /// The old and new keys of all rows.
+    Written,
+    /// The same, except for updates that keep the key.
+    AddedOrRemoved,
+    /// The old and new keys of the updates that change the key.
+    Changed,
+}
 
 /// Where a table's row events have its key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,5 +1,6 @@
 //! Marks the saved rows whose keys were written after the damage. Values cannot show that: a row
-//! that was inserted and deleted again looks untouched.
+//! that was inserted and deleted again looks untouched. The same goes for the keys of their
+//! parents, whose cascades MySQL need not log and could not apply to a missing row.
 
 use std::{collections::BTreeMap, io};
 
@@ -7,7 +8,7 @@ use gtid::GtidSet;
 use serde::{Deserialize, Serialize};
 
 use crate::export::in_batches;
-use crate::{BATCH_ROWS_MAX, Damage, LoggedKey, Name, Primary, Recovery, Table, join};
+use crate::{BATCH_ROWS_MAX, Damage, Primary, Recovery, Scope, Table, Watch, join};
 
 const KEY_BYTES_PER_SCRIPT: usize = 512 << 10;
 /// After more segments than this, the archive has grown noticeably while it was read.
@@ -25,7 +26,7 @@ pub struct Request {
     pub first_segment: u64,
     /// The transactions that the archive must reach.
     pub until: GtidSet,
-    pub tables: Vec<(Name, LoggedKey)>,
+    pub watches: Vec<Watch>,
 }
 
 /// A line of its output, in the order of the binary log.
@@ -34,8 +35,8 @@ pub enum Logged {
     /// One of [`Request::gtids`].
     Damage,
     Write {
-        table: usize,
-        /// The literals of [`LoggedKey::prefix`], or `None` if any row may have changed.
+        watch: usize,
+        /// The literals for [`Watch::columns`], or `None` if any row may have changed.
         key: Option<String>,
         /// The commit time, in microseconds since 1970.
         at: i64,
@@ -113,13 +114,21 @@ impl<P: Primary> Recovery<'_, P> {
         archive: &impl Archive,
         position: &mut Position,
     ) -> io::Result<()> {
-        let describe = |it: &Table| (it.name.clone(), it.logged_key.clone());
+        let watches = damage.tables.iter().enumerate().flat_map(|(index, table)| {
+            let watches = table
+                .parents
+                .iter()
+                .cloned()
+                .chain([table.watch(Scope::Written)]);
+            watches.map(move |it| (index, it))
+        });
+        let (table_of, watches): (Vec<usize>, Vec<Watch>) = watches.unzip();
         let request = Request {
             gtids: damage.gtids.parse().map_err(io::Error::other)?,
             database: self.database.to_owned(),
             first_segment: position.segment,
             until: self.executed_gtids().await?,
-            tables: damage.tables.iter().map(describe).collect(),
+            watches,
         };
         let (mut keys, mut bytes, mut end) = (BTreeMap::<_, Vec<_>>::new(), 0, None);
         let each = async |logged: Logged| {
@@ -127,7 +136,8 @@ impl<P: Primary> Recovery<'_, P> {
                 Logged::Damage => position.damaging_transactions += 1,
                 Logged::Percent(it) => self.primary.show_progress("Looking for later changes", it),
                 Logged::End(segment) => end = Some(segment),
-                Logged::Write { table, key, at } => {
+                Logged::Write { watch, key, at } => {
+                    let table = table_of[watch];
                     let (saved, marked) =
                         (&damage.tables[table], &mut position.marked_batches[table]);
                     let batches = saved.batches_of_first(position.damaging_transactions);
@@ -136,7 +146,7 @@ impl<P: Primary> Recovery<'_, P> {
                         Some(key) => {
                             let row = format!("({},{at},{key})", batches * BATCH_ROWS_MAX);
                             bytes += row.len();
-                            keys.entry(table).or_default().push(row);
+                            keys.entry(watch).or_default().push(row);
                         }
                         None => {
                             self.mark_batches(saved, (*marked..batches).collect(), at)
@@ -148,8 +158,12 @@ impl<P: Primary> Recovery<'_, P> {
             }
             if bytes >= KEY_BYTES_PER_SCRIPT || (bytes > 0 && end.is_some()) {
                 bytes = 0;
-                let script = join(std::mem::take(&mut keys), "", |(table, rows)| {
-                    self.mark_keys(&damage.tables[table], &rows)
+                let script = join(std::mem::take(&mut keys), "", |(watch, rows)| {
+                    self.mark_keys(
+                        &damage.tables[table_of[watch]],
+                        &request.watches[watch],
+                        &rows,
+                    )
                 });
                 self.primary.require_space(0).await?;
                 self.run(script).await?;
@@ -176,13 +190,13 @@ impl<P: Primary> Recovery<'_, P> {
     }
 
     /// The temporary table gives the keys the types and collations of their columns.
-    fn mark_keys(&self, table: &Table, rows: &[String]) -> String {
+    fn mark_keys(&self, table: &Table, watch: &Watch, rows: &[String]) -> String {
         let [saved, keys] = [&*table.saved_as, "katazuke_keys"].map(|it| self.qualified(it));
-        let prefix = table.logged_prefix();
+        let prefix = watch.columns.join(", ");
         let columns = table
             .columns
             .iter()
-            .filter(|it| table.key.contains(&it.name));
+            .filter(|it| watch.columns.contains(&it.name));
         format!(
             "CREATE TEMPORARY TABLE {keys} (katazuke_id BIGINT AUTO_INCREMENT PRIMARY KEY, \
                katazuke_end BIGINT, katazuke_at BIGINT, {}) ENGINE=InnoDB ROW_FORMAT=DYNAMIC;

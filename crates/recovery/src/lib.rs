@@ -17,7 +17,7 @@ mod table;
 use std::io;
 
 pub use export::{BATCH_ROWS_MAX, Damage, EXPORT_FILE, Export, FORMAT, Part, READY, Rows};
-pub use keys::{KeyType, LoggedKey};
+pub use keys::{KeyType, LoggedKey, Scope, Watch};
 pub use later::{Archive, Logged, Request};
 pub use report::{IS_OVERWRITTEN, Report, TableReport};
 use server::session::SESSION_SETTINGS;

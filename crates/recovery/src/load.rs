@@ -145,7 +145,7 @@ impl<P: Primary> Recovery<'_, P> {
 
 /// `katazuke_damage` is the hash of the row that the transaction left, or `NULL` if it left none.
 /// `katazuke_found` marks a version that someone else had already put back.
-/// `katazuke_later` marks a row whose key was written after the damage.
+/// `katazuke_later` marks a row whose key, or that of a parent, was written after the damage.
 /// `katazuke_restored_at` is set if a row was put back because no such write was known.
 /// `SELECT *` returns only the table's own columns.
 fn saved_columns(damage: &Damage, table: &Table) -> String {
@@ -153,6 +153,8 @@ fn saved_columns(damage: &Damage, table: &Table) -> String {
     let indexes: BTreeSet<String> = references
         .filter(|it| table.is_parent_of(it))
         .map(|it| join(&it.columns, ", ", |[_, referenced]| referenced.clone()))
+        .chain(table.parents.iter().map(|it| it.columns.join(", ")))
+        .filter(|it| !table.logged_prefix().starts_with(it))
         .chain((!table.key.is_empty()).then(|| table.key_parts.join(", ")))
         .collect();
     format!(

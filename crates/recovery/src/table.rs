@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use wire::quote;
 
-use crate::{LoggedKey, join};
+use crate::{LoggedKey, Scope, Watch, join};
 
 /// Displays as a quoted, qualified name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -100,6 +100,8 @@ pub struct Table {
     pub key_parts: Vec<String>,
     pub logged_key: LoggedKey,
     pub foreign_keys: Vec<ForeignKey>,
+    /// The changes in other rows after which a foreign key can refer to another parent.
+    pub parents: Vec<Watch>,
     pub has_triggers: bool,
     /// The table in the recovery database.
     pub saved_as: String,
@@ -139,6 +141,15 @@ impl Table {
     /// The leading key columns whose values the binary log supplies.
     pub fn logged_prefix(&self) -> String {
         self.key[..self.logged_key.prefix.len()].join(", ")
+    }
+
+    pub fn watch(&self, scope: Scope) -> Watch {
+        Watch {
+            name: self.name.clone(),
+            key: self.logged_key.clone(),
+            scope,
+            columns: self.key[..self.logged_key.prefix.len()].to_vec(),
+        }
     }
 
     /// A 64-bit hash of a row's values.

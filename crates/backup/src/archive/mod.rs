@@ -13,6 +13,7 @@ mod store_clock;
 mod stream;
 mod summary;
 mod tail;
+pub(crate) mod wake;
 mod writer;
 
 use std::{future::Future, time::Duration};
@@ -66,7 +67,6 @@ pub async fn archive(
     let progress = Notify::new();
     let tail = ArchiveTail::new(lineage.own_store(), &published);
     let mut archiver = Archiver::new(options, &lineage, tail, &progress);
-    let interval = Duration::from_secs(options.interval_seconds);
     let give_up = async {
         shutdown.await;
         let delay = Duration::from_secs(options.shutdown_delay_seconds.into());
@@ -79,7 +79,7 @@ pub async fn archive(
         let _elapsed = timeout(delay + STALL_TIMEOUT, stalled).await.is_err();
     };
     tokio::select! {
-        () = run_rounds(&mut archiver, interval, last_round.subscribe(), status) => {}
+        () = run_rounds(&mut archiver, options, last_round.subscribe(), status) => {}
         () = publish_archived(published.subscribe(), status) => {}
         () = publish_catalog(&lineage, &options.differences, published.subscribe(), status) => {}
         () = give_up => {}
@@ -114,10 +114,12 @@ async fn wait_for_stall(progress: &Notify, mut end: watch::Receiver<ArchiveEnd>)
 /// archiver has taken over.
 async fn run_rounds(
     archiver: &mut Archiver<'_>,
-    interval: Duration,
+    options: &ArchiveOptions,
     mut last_round: watch::Receiver<Option<Instant>>,
     status: &watch::Sender<ArchiverStatus>,
 ) {
+    let interval = Duration::from_secs(options.interval_seconds);
+    let requests = wake::Requests::listen(&options.tmp_dir);
     let mut backoff = QUICK_RETRY_INTERVAL;
     let mut followed = Ok(());
     loop {
@@ -158,6 +160,7 @@ async fn run_rounds(
         let wait = async {
             tokio::select! {
                 () = sleep_until(next_round) => {}
+                () = requests.next() => {}
                 _ = last_round.changed() => {}
             }
         };

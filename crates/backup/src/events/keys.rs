@@ -1,81 +1,98 @@
-//! Collects the primary keys of the rows in row events.
+//! Collects the keys of the rows in row events.
 
 use std::io;
 
-use recovery::{LoggedKey, Name};
+use recovery::{Scope, Watch};
 
-use super::Summary;
+use super::{Summary, rows::Change, table_map::TableMap};
 
 pub(crate) struct TableKeys {
-    pub(super) name: Name,
-    pub(super) key: LoggedKey,
+    watch: Watch,
     /// An update gave a row another key.
     pub(crate) is_changed: bool,
     /// The key of a row had no literals.
     pub(crate) is_unknown: bool,
 }
 
-/// The value of each key column, if the row image has it.
-pub(super) type Key = Vec<Option<Vec<u8>>>;
+/// The position and the value of each wanted column that a row image has. `None` is `NULL`.
+pub(super) type Values = Vec<(usize, Option<Vec<u8>>)>;
 
-/// Gets the transaction so far, the table's index, and the literals of the key's prefix if known.
+/// Gets the transaction so far, the watch's index, and the literals of the key's prefix if known.
 type Output = dyn FnMut(&Summary, usize, Option<String>) -> io::Result<()> + Send;
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Scope {
-    /// The keys that updated and deleted rows had.
-    Old,
-    OldAndNew,
-}
 
 pub(crate) struct KeyCollector {
     pub(crate) tables: Vec<TableKeys>,
-    pub(super) scope: Scope,
+    /// The watches of the current event.
+    selected: Vec<usize>,
     output: Box<Output>,
     pub(super) failure: Option<io::Error>,
 }
 
 impl KeyCollector {
-    pub(crate) fn new(tables: Vec<(Name, LoggedKey)>, scope: Scope, output: Box<Output>) -> Self {
-        let tables = tables.into_iter().map(|(name, key)| TableKeys {
-            name,
-            key,
+    pub(crate) fn new(watches: Vec<Watch>, output: Box<Output>) -> Self {
+        let tables = watches.into_iter().map(|watch| TableKeys {
+            watch,
             is_changed: false,
             is_unknown: false,
         });
         Self {
             tables: tables.collect(),
-            scope,
+            selected: Vec::new(),
             output,
             failure: None,
         }
     }
 
-    /// `second` is empty unless the row was updated.
-    pub(super) fn add(&mut self, summary: &Summary, index: usize, first: &Key, second: Key) {
-        self.write(summary, index, first);
-        let parts = second.into_iter().zip(first);
-        let new: Key = parts
-            .map(|(new, old)| new.or_else(|| old.clone()))
-            .collect();
-        if !new.is_empty() && new != *first {
-            self.tables[index].is_changed = true;
-            if self.scope == Scope::OldAndNew {
-                self.write(summary, index, &new);
+    /// Returns the positions of the columns that are wanted.
+    pub(super) fn begin_event(&mut self, map: &TableMap) -> Vec<usize> {
+        let mut positions = Vec::new();
+        self.selected.clear();
+        for (index, TableKeys { watch, .. }) in self.tables.iter().enumerate() {
+            if watch.name.database == map.database && watch.name.table == map.table {
+                self.selected.push(index);
+                positions.extend(&watch.key.positions);
             }
         }
+        positions
     }
 
-    fn write(&mut self, summary: &Summary, index: usize, key: &Key) {
-        let table = &mut self.tables[index];
-        let values = table.key.prefix.iter().zip(key);
-        let literals: Option<Vec<String>> = values
-            .map(|(kind, it)| Some(kind.literal(it.as_ref()?)))
-            .collect();
-        let text = literals.filter(|it| !it.is_empty()).map(|it| it.join(","));
-        table.is_unknown |= text.is_none();
-        if self.failure.is_none() {
-            self.failure = (self.output)(summary, index, text).err();
+    /// `second` is empty unless the row was updated.
+    pub(super) fn add(
+        &mut self,
+        summary: &Summary,
+        change: Change,
+        first: &Values,
+        second: &Values,
+    ) {
+        for &index in &self.selected {
+            let table = &mut self.tables[index];
+            let Watch { key, scope, .. } = &table.watch;
+            // A minimal image leaves out the values that an update keeps.
+            let [old, new]: [Vec<_>; 2] = [first, second].map(|image| {
+                let find =
+                    |position: &usize| image.iter().chain(first).find(|it| it.0 == *position);
+                key.positions.iter().map(find).collect()
+            });
+            let is_changed = old != new;
+            table.is_changed |= is_changed;
+            let count = match (scope, change) {
+                (Scope::Old, _) => usize::from(change != Change::Insert),
+                _ if is_changed => 2,
+                (Scope::Written, _) | (Scope::AddedOrRemoved, Change::Insert | Change::Delete) => 1,
+                (Scope::AddedOrRemoved | Scope::Changed, _) => 0,
+            };
+            for values in [old, new].into_iter().take(count) {
+                let literals = key.prefix.iter().zip(values).map(|(kind, value)| {
+                    let value = value?.1.as_ref();
+                    Some(value.map_or_else(|| "NULL".to_owned(), |it| kind.literal(it)))
+                });
+                let literals: Option<Vec<String>> = literals.collect();
+                let text = literals.filter(|it| !it.is_empty()).map(|it| it.join(","));
+                table.is_unknown |= text.is_none();
+                if self.failure.is_none() {
+                    self.failure = (self.output)(summary, index, text).err();
+                }
+            }
         }
     }
 }

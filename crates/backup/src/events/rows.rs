@@ -6,7 +6,7 @@ use std::io::Read;
 use super::{
     Summary, TableChanges,
     input::Input,
-    keys::{Key, KeyCollector, Scope},
+    keys::{KeyCollector, Values},
     table_map::{TABLE_ID_BYTES, TableMap, ValueSize},
 };
 
@@ -72,15 +72,10 @@ impl RowCounter {
             return None;
         }
         let mut rows = 0;
-        let collected = self
+        let key = self
             .keys
-            .iter()
-            .filter(|it| change != Change::Insert || it.scope == Scope::OldAndNew);
-        let mut collected = collected.flat_map(|it| &it.tables).enumerate();
-        let (table_index, key) = collected
-            .find(|(_, it)| it.name.database == map.database && it.name.table == map.table)
-            .map(|(index, it)| (Some(index), it.key.positions.clone()))
-            .unwrap_or_default();
+            .as_mut()
+            .map_or_else(Vec::new, |it| it.begin_event(map));
         while input.remaining > 0 {
             let before = self.first.read_key(input, &key)?;
             if change == Change::PartialUpdate {
@@ -94,10 +89,10 @@ impl RowCounter {
             let after = if is_update {
                 self.second.read_key(input, &key)?
             } else {
-                Key::new()
+                Values::new()
             };
-            if let Some((keys, table_index)) = self.keys.as_mut().zip(table_index) {
-                keys.add(summary, table_index, &before, after);
+            if let Some(keys) = &mut self.keys {
+                keys.add(summary, change, &before, &after);
             }
             rows += 1;
         }
@@ -151,8 +146,8 @@ impl Image {
     }
 
     /// Skips a row, except for the columns at the positions in `key`.
-    fn read_key(&mut self, input: &mut Input<impl Read>, key: &[usize]) -> Option<Key> {
-        let mut values = vec![None; key.len()];
+    fn read_key(&mut self, input: &mut Input<impl Read>, key: &[usize]) -> Option<Values> {
+        let mut values = Values::new();
         let nulls = input.slice(self.columns.len().div_ceil(8))?;
         nulls.clone_into(&mut self.nulls);
         for (index, (position, size)) in self.columns.iter().enumerate() {
@@ -161,11 +156,15 @@ impl Image {
                     ValueSize::Fixed(bytes) => bytes.into(),
                     ValueSize::Prefixed(bytes) => input.integer(bytes.into())?,
                 };
-                match key.iter().position(|it| it == position) {
-                    Some(_) if length > KEY_VALUE_BYTES_MAX => return None,
-                    Some(part) => values[part] = Some(input.slice(length)?.to_vec()),
-                    None => input.skip(length)?,
+                if !key.contains(position) {
+                    input.skip(length)?;
+                } else if length > KEY_VALUE_BYTES_MAX {
+                    return None;
+                } else {
+                    values.push((*position, Some(input.slice(length)?.to_vec())));
                 }
+            } else if key.contains(position) {
+                values.push((*position, None));
             }
         }
         Some(values)

@@ -72,6 +72,12 @@ impl Writer {
         let tables = &mut self.export.damage.tables;
         let is_same = |it: &Table| it.name == table.name && it.signature == table.signature;
         if let Some(index) = tables.iter().position(is_same) {
+            // A parent's definition may have changed.
+            for watch in &table.parents {
+                if !tables[index].parents.contains(watch) {
+                    tables[index].parents.push(watch.clone());
+                }
+            }
             return Ok(index);
         }
         if tables.len() == TABLES_MAX {

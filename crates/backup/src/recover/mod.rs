@@ -6,6 +6,7 @@
 
 mod examiner;
 mod files;
+mod parents;
 mod schema;
 mod statement;
 mod steps;

@@ -4,6 +4,8 @@ use copy::{Connection, Definition, Error, texts};
 use recovery::{Column, ForeignKey, KeyType, Name, Table};
 use wire::{quote, system_databases::SYSTEM_DATABASES_SQL};
 
+use super::parents;
+
 /// A foreign key that changes the rows of its table when the parent's rows change.
 #[derive(Clone)]
 pub(super) struct Cascade {
@@ -41,6 +43,7 @@ impl Schema {
         let mut table = Table {
             name: Name { database, table },
             signature,
+            parents: parents::watches(server, &foreign_keys).await?,
             foreign_keys,
             has_triggers: has_triggers == "1",
             ..Table::default()
@@ -104,7 +107,7 @@ impl Schema {
     }
 }
 
-async fn read_foreign_keys(
+pub(super) async fn read_foreign_keys(
     server: &mut Connection,
     child: &Name,
     condition: &str,

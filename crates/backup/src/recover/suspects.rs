@@ -9,7 +9,7 @@ use std::{
 };
 
 use copy::{Connection, Error};
-use recovery::Name;
+use recovery::{Name, Scope};
 
 use super::{
     schema::{Cascade, Schema},
@@ -19,10 +19,7 @@ use crate::{
     BackupError,
     binlog::invalid,
     error::blocking,
-    events::{
-        Summary, SummaryReader,
-        keys::{KeyCollector, Scope},
-    },
+    events::{Summary, SummaryReader, keys::KeyCollector},
     search::lock,
 };
 
@@ -160,12 +157,7 @@ impl Suspects {
         let tables = self
             .tables
             .iter()
-            .map(|it| {
-                (
-                    it.schema.table.name.clone(),
-                    it.schema.table.logged_key.clone(),
-                )
-            })
+            .map(|it| it.schema.table.watch(Scope::Old))
             .collect();
         let (events, path) = (step.open()?, step.file.with_extension("keys"));
         let collected = blocking(move || {
@@ -174,7 +166,7 @@ impl Suspects {
             let output = move |_: &Summary, index: usize, key: Option<String>| {
                 key.map_or(Ok(()), |it| writeln!(lock(&shared), "{index} ({it})"))
             };
-            let collector = KeyCollector::new(tables, Scope::Old, Box::new(output));
+            let collector = KeyCollector::new(tables, Box::new(output));
             let tables = SummaryReader::open(events)?.collect_keys(collector, |summary| {
                 if summary.is_incomplete {
                     return Err(invalid("a row's key cannot be decoded"));

@@ -38,7 +38,7 @@ pub(crate) struct Container {
     #[arg(long, hide = true)]
     pub(super) beside_archiver: bool,
     #[arg(long, hide = true, default_value = layout::TMP_DIR)]
-    tmp_dir: PathBuf,
+    pub(super) tmp_dir: PathBuf,
     #[arg(long, hide = true, default_value = "/sys/fs/cgroup")]
     cgroup_dir: PathBuf,
 }

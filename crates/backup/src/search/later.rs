@@ -10,17 +10,15 @@ use std::{
 use clap::Args;
 use gtid::GtidSet;
 use log_search::Statement;
-use recovery::{Logged, Request};
+use recovery::{Logged, Request, Watch};
 use tokio::{sync::mpsc, time};
 
 use super::{Container, PREFETCH_BYTES, lock, print_json};
 use crate::{
     BackupError,
+    archive::wake,
     cli::StoreOptions,
-    events::{
-        Summary, SummaryReader,
-        keys::{KeyCollector, Scope},
-    },
+    events::{Summary, SummaryReader, keys::KeyCollector},
     format::{
         ClusterName,
         segment::{SegmentHeader, read_header, segment_key},
@@ -75,6 +73,7 @@ pub async fn later_changes(
     request: Request,
     output: mpsc::Sender<Logged>,
 ) -> Result<(), BackupError> {
+    wake::request_round(&options.container.tmp_dir);
     let root = Store::open(&options.store)?;
     let store = open_source(&root, &ClusterName::parse(&options.cluster)?).await?;
     let first = request.first_segment;
@@ -157,11 +156,9 @@ struct Scan {
 
 impl Scan {
     fn read(self: &Arc<Self>, log: impl Read) -> io::Result<()> {
-        let (scan, tables) = (Arc::clone(self), &self.request.tables);
-        let output = move |summary: &Summary, table, key: Option<String>| {
-            scan.write(summary, table, key.as_deref())
-        };
-        let collector = KeyCollector::new(tables.clone(), Scope::OldAndNew, Box::new(output));
+        let (scan, watches) = (Arc::clone(self), &self.request.watches);
+        let output = move |summary: &Summary, watch, key| scan.write(summary, watch, key);
+        let collector = KeyCollector::new(watches.clone(), Box::new(output));
         let finish_transaction = |summary: Summary| {
             if self.request.gtids.contains_gtid(&summary.gtid) {
                 lock(&self.sent).clear();
@@ -171,7 +168,7 @@ impl Scan {
             let statements: Vec<_> = statements
                 .map(|it| Statement::parse(&it.database, &it.text))
                 .collect();
-            for (index, (name, _)) in tables.iter().enumerate() {
+            for (index, Watch { name, .. }) in watches.iter().enumerate() {
                 let changes = |it: &Statement<'_>| it.may_change_rows(&name.database, &name.table);
                 if summary.is_incomplete || statements.iter().any(changes) {
                     self.write(&summary, index, None)?;
@@ -184,31 +181,26 @@ impl Scan {
             .map(drop)
     }
 
-    fn write(&self, summary: &Summary, table: usize, key: Option<&str>) -> io::Result<()> {
+    fn write(&self, summary: &Summary, watch: usize, key: Option<String>) -> io::Result<()> {
         let mut tables = summary.tables.iter();
         let is_own = tables.any(|it| it.database == self.request.database);
-        if is_own || self.request.gtids.contains_gtid(&summary.gtid) || self.is_repeated(table, key)
+        if is_own
+            || self.request.gtids.contains_gtid(&summary.gtid)
+            || self.is_repeated(watch, key.as_deref())
         {
             return Ok(());
         }
         let at = summary.committed_at.as_microsecond();
-        // The collector knows only the first definition of a table that was damaged under several.
-        let (name, layout) = &self.request.tables[table];
-        let definitions = self.request.tables.iter().enumerate().skip(table);
-        for (table, (_, own)) in definitions.filter(|(_, it)| it.0 == *name) {
-            let key = key.filter(|_| own == layout).map(str::to_owned);
-            self.send(Logged::Write { table, key, at })?;
-        }
-        Ok(())
+        self.send(Logged::Write { watch, key, at })
     }
 
-    fn is_repeated(&self, table: usize, key: Option<&str>) -> bool {
+    fn is_repeated(&self, watch: usize, key: Option<&str>) -> bool {
         let mut sent = lock(&self.sent);
         if sent.len() == REMEMBERED_KEYS_MAX {
             sent.clear();
         }
         key.is_none_or(|it| it.len() <= REMEMBERED_KEY_BYTES_MAX)
-            && !sent.insert((table, key.map(str::to_owned)))
+            && !sent.insert((watch, key.map(str::to_owned)))
     }
 
     fn send(&self, line: Logged) -> io::Result<()> {

@@ -68,7 +68,8 @@ pub(super) fn render(report: &Report, args: &RecoverArgs, client: &str) -> Strin
     }
     if has_conflicts && !args.by_value {
         lines.push(
-            "A key that was written after the mistake stays a conflict. To put back each of these \
+            "A row stays a conflict if its key or its parent's key was written after the mistake, or \
+             if either table was altered. To put back each of these \
              rows that is again as the mistake left it, use --apply --by-value."
                 .to_owned(),
         );

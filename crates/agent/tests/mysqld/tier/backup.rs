@@ -132,10 +132,21 @@ impl Backups {
             "--interval-seconds=1",
             "--shutdown-delay-seconds=0",
         ];
-        let mut arguments = self.arguments("archive", &[("tls-dir", &self.path("tls"))], &more);
+        let mut arguments = self.arguments(
+            "archive",
+            &[("tls-dir", &self.path("tls")), ("tmp-dir", &self.path(""))],
+            &more,
+        );
         let instances = cluster.instances.iter().map(address);
         arguments.extend(instances.map(|it| format!("--instance={it}")));
         arguments
+    }
+
+    pub fn start_archiver_every(&self, cluster: &Cluster, seconds: u32) -> Archiver {
+        let mut arguments = self.archive_arguments(cluster);
+        arguments.retain(|it| !it.starts_with("--interval-seconds="));
+        arguments.push(format!("--interval-seconds={seconds}"));
+        Archiver::start(&arguments)
     }
 
     pub fn start_archiver(&self, cluster: &Cluster) -> Archiver {

@@ -136,7 +136,11 @@ impl Archive for Backups {
         request: &Request,
         mut each: impl AsyncFnMut(Logged) -> io::Result<()>,
     ) -> io::Result<()> {
-        let arguments = self.arguments("later-changes", &[], &["--cluster=db/shop"]);
+        let arguments = self.arguments(
+            "later-changes",
+            &[("tmp-dir", &self.path(""))],
+            &["--cluster=db/shop"],
+        );
         let Command::LaterChanges(options) = parse(&arguments) else {
             unreachable!()
         };

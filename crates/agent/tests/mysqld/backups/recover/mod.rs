@@ -3,6 +3,7 @@
 mod generated;
 mod later;
 mod limits;
+mod parents;
 
 use gtid::GtidSet;
 use mysql_async::{Conn, Row, prelude::Queryable};
