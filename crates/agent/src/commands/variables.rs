@@ -7,7 +7,6 @@ use crate::mysqld::settings::is_dynamic;
 use crate::operations::CommandSession;
 use crate::operations::drift::{Setting, desired_variables, find_drift};
 use crate::operations::replication::stop_applier;
-use crate::sql::session::first_text;
 use crate::util::lock;
 
 /// Validates all names, then reverts the variables.
@@ -17,12 +16,10 @@ pub(crate) async fn revert_variables(
 ) -> Result<CommandOutcome, CommandError> {
     let record = context.agent.record_store.require()?;
     let forced = desired_variables(context.running, record.acknowledge);
-    let mut desired = settings
+    let desired = settings
         .iter()
         .map(|name| find_dynamic_variable(name, &forced))
         .collect::<Result<Vec<_>, _>>()?;
-    // `gtid_mode=ON` requires `enforce_gtid_consistency`, so set it last.
-    desired.sort_by_key(|(name, _)| *name == "gtid_mode");
     for (name, value) in &desired {
         set_variable(context, name, value).await?;
     }
@@ -63,7 +60,6 @@ async fn set_variable(
     let statement = format!("RESET PERSIST IF EXISTS {name}");
     context.execute(&statement).await?;
     match name {
-        "gtid_mode" => enable_gtid_mode(context).await,
         "binlog_format" | "replica_preserve_commit_order" => {
             set_with_applier_stopped(context, name, value).await
         }
@@ -72,21 +68,6 @@ async fn set_variable(
             .execute(&format!("SET GLOBAL {name}={value}"))
             .await?),
     }
-}
-
-/// MySQL only allows `gtid_mode` to change one step at a time.
-async fn enable_gtid_mode(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
-    const STEPS: [&str; 4] = ["OFF", "OFF_PERMISSIVE", "ON_PERMISSIVE", "ON"];
-    let query = "SELECT @@global.gtid_mode AS mode";
-    let mode = first_text(&context.session.query(query).await?, "mode");
-    let later = STEPS
-        .iter()
-        .skip_while(|step| Some(**step) != mode.as_deref());
-    for step in later.skip(1) {
-        let statement = format!("SET GLOBAL gtid_mode={step}");
-        context.execute(&statement).await?;
-    }
-    Ok(())
 }
 
 /// Sets a variable that requires a stopped applier, then restarts the applier if it was running. If
