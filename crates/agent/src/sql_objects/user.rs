@@ -269,9 +269,13 @@ pub(super) async fn compare_password(
     password: &Sensitive,
 ) -> Result<Response, Rejection> {
     let account = read_account(connection, user).await?.unwrap_or_default();
-    if account.owner.is_empty() || has_password(&account, password)? {
+    let is_kept = account.owner.is_empty() || has_password(&account, password)?;
+    let differing = &mut crate::util::lock(&connection.running.state).differing_accounts;
+    if is_kept {
+        differing.remove(user);
         Ok(Response::Done)
     } else {
+        differing.insert(user.to_owned(), std::time::Instant::now());
         Ok(Response::PasswordDiffers)
     }
 }

@@ -102,6 +102,8 @@ pub(crate) struct MysqldRuntimeState {
     pub(crate) peer_check: wire::demotion::PeerCheck,
     /// The standby's own transactions that the source lacked at the last sample.
     pub(crate) own_gtids: gtid::GtidSet,
+    /// When each account was last found with another password than its MySQLUser has.
+    pub(crate) differing_accounts: std::collections::BTreeMap<String, Instant>,
     /// The exact lag behind the source.
     pub(crate) source_lag_seconds: Option<u64>,
     /// The source may have changed since the current comparison began.

@@ -20,7 +20,7 @@ pub(super) struct Findings {
     pub warnings: Vec<String>,
     pub obstacles: Vec<String>,
     #[serde(skip)]
-    pub has_other_app_login: bool,
+    pub has_other_login: bool,
 }
 
 impl Findings {
@@ -46,7 +46,7 @@ pub(super) async fn check(
         notes: Vec::new(),
         warnings: Vec::new(),
         obstacles: plan.obstacles.clone(),
-        has_other_app_login: false,
+        has_other_login: false,
     };
     for change in &plan.changes {
         match sites.get(change.side).dry_run(&change.source).await {
@@ -85,10 +85,10 @@ pub(super) async fn check(
             .obstacles
             .push(format!("The standby is not replicating. {}", pair.to.why()));
     }
-    if findings.has_other_app_login && is_standby(&pair.to.cluster) {
+    if findings.has_other_login && is_standby(&pair.to.cluster) {
         findings.obstacles.push(
             "The promotion would lock out the application. Give both application Secrets the same \
-             user and password."
+             user and password, and each MySQLUser the same password on both sides."
                 .to_owned(),
         );
     } else if !findings.warnings.is_empty() && !args.yes {

@@ -45,7 +45,7 @@ async fn compare_app_secrets(sites: &Pair<Site>, findings: &mut Findings) -> Res
     let new = read_secret(&sites.to, &name).await?;
     let mut keys = vec!["user", "password", "database"];
     keys.retain(|key| old.get(*key) != new.get(*key));
-    findings.has_other_app_login = keys.iter().any(|key| *key != "database");
+    findings.has_other_login = keys.iter().any(|key| *key != "database");
     if !keys.is_empty() {
         let keys = keys.join(", ");
         findings
@@ -80,7 +80,8 @@ async fn compare_users(sites: &Pair<Site>, findings: &mut Findings) -> Result<()
             read_password(&sites.to, other).await,
         ) {
             (Ok(Some(old)), Ok(Some(new))) if old == new => {}
-            (Ok(_), Ok(_)) => {
+            (Ok(old), Ok(_)) => {
+                findings.has_other_login |= old.is_some();
                 findings
                     .warnings
                     .push(format!("{subject} has another password for {label}."));

@@ -306,6 +306,10 @@ async fn names_differing_credentials_without_their_values() {
     world
         .to
         .set_secret("shop-app", &[("user", "app"), ("password", "PLANTED")]);
+    assert_refused(&world, CONFIRMED, "each MySQLUser the same password").await;
+    for name in ["changed", "generated"] {
+        world.to.add_user(name, Some("PLANTED"));
+    }
     expect(
         &world,
         &format!("{CONFIRMED} --dry-run"),

@@ -71,8 +71,8 @@ impl<'a> AgentConnections<'a> {
             Response::PasswordDiffers => (
                 Reason::PasswordDiffers,
                 format!(
-                    "The account {name} has another password on the source. The promotion will \
-                     replace it, which locks out its clients. Before you demote the source, supply \
+                    "The account {name} has another password on the source. A promotion would \
+                     lock out its clients, so the source postpones its demotion. Supply \
                      that password in spec.password.secretKeyRef."
                 ),
             ),

@@ -78,25 +78,24 @@ pub(super) async fn ensure(pass: &mut Pass<'_>, user: &MySQLUser) -> Result<Read
     Ok(readiness)
 }
 
-/// Only a move is checked. In a migration, the new password is intended.
+/// Every standby compares, so that its agent can postpone a demotion that is requested first. The
+/// result is reported only in a move, because a migration may intend the new password.
 pub(super) async fn check_move(pass: &mut Pass<'_>, user: &MySQLUser) -> Result<(), Problem> {
-    let is_requested = pass
-        .context
-        .caches
-        .cluster(pass.key)
-        .is_some_and(|cluster| {
-            let policy = cluster.spec.source.as_ref().and_then(|it| it.promote);
-            policy == Some(PromotionPolicy::WhenDemoted)
-                && stored_ha_record(&cluster).is_some_and(|it| it.standby)
-        });
-    if !is_requested {
+    let cluster = pass.context.caches.cluster(pass.key);
+    let Some(standby) = cluster.filter(|it| stored_ha_record(it).is_some_and(|it| it.standby))
+    else {
         return Ok(());
-    }
-    let password = desired_password(pass, user).await?;
-    let operation = Operation::ComparePassword { password };
-    match pass.agents.call_primary(user, operation).await {
+    };
+    let policy = standby.spec.source.as_ref().and_then(|it| it.promote);
+    let is_move = policy == Some(PromotionPolicy::WhenDemoted);
+    let compared = async {
+        let password = desired_password(pass, user).await?;
+        let operation = Operation::ComparePassword { password };
+        pass.agents.call_primary(user, operation).await
+    };
+    match compared.await {
         // An outdated agent postpones the demotion itself.
-        Err(problem) if problem.reason != Reason::AgentOutdated => Err(problem),
+        Err(problem) if is_move && problem.reason != Reason::AgentOutdated => Err(problem),
         Ok(_) | Err(_) => Ok(()),
     }
 }

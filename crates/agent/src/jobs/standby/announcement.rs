@@ -23,7 +23,7 @@ pub(super) enum Announcement {
         source: Uuid,
         /// What the standby's servers have logged themselves, and the source lacks.
         own: GtidSet,
-        /// The state of the comparison, unless the application Secret differs.
+        /// The state of the comparison, unless a login differs.
         verdict: PeerVerdict,
     },
 }

@@ -1,5 +1,6 @@
 //! Compares a standby's application Secret with the application account of its source, if that is a
-//! MySQLCluster. A promotion replaces another password, and locks the account of another user.
+//! MySQLCluster. A promotion replaces another password, and locks the account of another user. The
+//! operator has the passwords of MySQLUsers compared.
 
 use std::time::Duration;
 
@@ -12,10 +13,13 @@ use crate::options::Options;
 use crate::sql::accounts::IS_APP_ACCOUNT;
 use crate::sql::app_account::AppAccount;
 use crate::sql::session::{STATEMENT_TIMEOUT, Session, column_texts};
-use crate::state::Agent;
+use crate::state::{Agent, running::RunningMysqld};
+use crate::util::lock;
 
 pub(super) const WARNING: &str = "AppSecretDiffers";
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// The operator repeats a comparison until the MySQLUser is deleted.
+const DIFFERENCE_LIFETIME: Duration = Duration::from_mins(2);
 
 #[derive(Default)]
 pub(super) struct AppLoginCheck {
@@ -28,8 +32,17 @@ pub(super) struct AppLoginCheck {
 
 impl AppLoginCheck {
     /// `None` if the source may be demoted.
-    pub(super) fn verdict(&self) -> Option<PeerVerdict> {
-        self.obstacle.clone().map(PeerVerdict::Blocked)
+    pub(super) fn verdict(&self, running: &RunningMysqld) -> Option<PeerVerdict> {
+        let accounts = &mut lock(&running.state).differing_accounts;
+        accounts.retain(|_, found_at| found_at.elapsed() < DIFFERENCE_LIFETIME);
+        let declared = accounts.keys().next().map(|name| {
+            format!(
+                "The standby's MySQLUser for the account {name} has another password than the \
+                 source. A promotion would lock out the clients of that account. Supply the \
+                 source's password in its spec.password.secretKeyRef."
+            )
+        });
+        self.obstacle.clone().or(declared).map(PeerVerdict::Blocked)
     }
 
     pub(super) async fn update(&mut self, agent: &Agent, local: &mut Session) {

@@ -311,7 +311,7 @@ impl SourceMonitor<'_> {
                         own: sample.own_gtids(),
                         verdict: self
                             .app_login
-                            .verdict()
+                            .verdict(self.running)
                             .unwrap_or_else(|| comparison::verdict(self.running)),
                     }
                 }),

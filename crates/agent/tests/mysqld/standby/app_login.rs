@@ -1,16 +1,17 @@
-//! A standby whose application Secret differs from the replicated account.
+//! A standby whose application Secret or MySQLUser differs from the replicated account.
 
 use std::fs;
 
 use mysql_async::prelude::Queryable;
 use wire::AgentState;
 use wire::source::SeedMethod;
+use wire::sql_object::{Operation, PATH, Request, Sensitive};
 
-use crate::tier::Cluster;
 use crate::tier::backup::wait_until;
 use crate::tier::source::{Release, Source};
+use crate::tier::{CLUSTER_UID, Cluster};
 
-const BLOCKS_DEMOTION: &str = "SELECT variable_value LIKE '%Blocked%application Secret%' \
+const BLOCKS_DEMOTION: &str = "SELECT variable_value LIKE '%Blocked%would lock out%' \
      FROM performance_schema.user_variables_by_thread \
      WHERE variable_name='katazuke_standby' AND variable_value LIKE '%Following%'";
 
@@ -32,20 +33,40 @@ async fn another_login_postpones_a_demotion_but_no_promotion() {
     let account =
         r#"CREATE USER app IDENTIFIED BY 'East-1' ATTRIBUTE '{"katazuke_app": "current"}'"#;
     source.run(account).await;
+    source
+        .run(r#"CREATE USER jobs IDENTIFIED BY 'East-2' ATTRIBUTE '{"katazuke_user": "db/jobs"}'"#)
+        .await;
     let standby = Cluster::start_standby(&source, SeedMethod::Clone).await;
     let mut admin = standby.instances[0].admin_client().await.unwrap();
+    let mut wait_for_verdict = async |expected: bool| {
+        wait_until("the announcement", async || {
+            admin.query_first(BLOCKS_DEMOTION).await.unwrap() == Some(expected)
+        })
+        .await;
+    };
+    let instance = &standby.instances[0];
+    fs::write(instance.path("app/password"), "East-1").unwrap();
+    for (password, differs) in [("East-2", false), ("West-2", true), ("East-2", false)] {
+        let request = Request {
+            cluster_uid: CLUSTER_UID.to_owned(),
+            owner: "db/jobs".to_owned(),
+            name: "jobs".to_owned(),
+            operation: Operation::ComparePassword {
+                password: Sensitive(password.to_owned()),
+            },
+        };
+        let body = serde_json::to_vec(&request).unwrap();
+        instance.post(&instance.operator, PATH, body).await.unwrap();
+        wait_for_verdict(differs).await;
+    }
     for (file, text, words) in [
         ("app/password", "West-1", Some("another password")),
         ("app/password", "East-1", None),
         ("app/user", "web", Some("another user")),
     ] {
-        fs::write(standby.instances[0].path(file), text).unwrap();
+        fs::write(instance.path(file), text).unwrap();
         wait_for_warning(&standby, words).await;
-        wait_until("the announcement", async || {
-            let is_blocked: Option<bool> = admin.query_first(BLOCKS_DEMOTION).await.unwrap();
-            is_blocked == Some(words.is_some())
-        })
-        .await;
+        wait_for_verdict(words.is_some()).await;
     }
     standby.set_standby(false);
     standby.enable_writes(0, 0).await;

@@ -166,13 +166,13 @@ fn repeats_with_ten_times_the_data() {
     }
 }
 
-fn declare_user(cluster: &ClusterFixture) {
+fn declare_user(cluster: &ClusterFixture, key: &str) {
     let user = json!({
         "apiVersion": "mysql.katazuke.dev/v1alpha1", "kind": "MySQLUser",
         "metadata": {"name": "reports", "namespace": cluster.name.namespace},
         "spec": {
             "cluster": "shop", "name": "reports",
-            "password": {"secretKeyRef": {"name": "shop-app", "key": "password"}},
+            "password": {"secretKeyRef": {"name": "shop-app", "key": key}},
             "grants": [{"database": "app", "privileges": ["SELECT"]}],
         },
     });
@@ -206,14 +206,22 @@ fn there_and_back_with_backups_a_user_and_an_event() {
     let _store = ObjectStore::start(&test_bed().cluster).unwrap();
     let spec = json!({"replicas": 2, "backup": {"store": backup::store()}});
     let [a, b] = &create_pair("round", &spec);
-    declare_user(a);
+    declare_user(a, "password");
     a.app_sql(
         "CREATE TABLE runs (id SERIAL PRIMARY KEY, server CHAR(36));
          CREATE EVENT tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO runs (server) VALUES (@@server_uuid)",
     );
     wait_for_event(a);
     assert!(run_move(a, b, "--dry-run").contains("reports"));
-    declare_user(b);
+    declare_user(b, "database");
+    b.kubectl(&["wait", "mysqluser/reports", "--for=condition=Ready=False"]);
+    demote(a, b, "other-password");
+    a.wait_for_problem(&[
+        "keeps accepting writes",
+        "account reports has another password",
+    ]);
+    assert_moves(a, b, "--cancel");
+    declare_user(b, "password");
     for side in [a, b] {
         side.wait_until("a backup", |it| it.is_condition_true(BACKED_UP));
     }
