@@ -68,13 +68,13 @@ impl<'a> Statement<'a> {
         }
     }
 
-    /// Whether the table can have other rows afterward, or its columns other types or positions.
+    /// Whether the table can have other rows or parents afterward, or its columns other types or positions.
     pub fn may_change_rows(&self, database: &str, table: &str) -> bool {
         let is_harmless = |it: &Kind| matches!(it, Kind::Ddl | Kind::Create | Kind::Alter);
         let pattern = TablePattern::of(database, table);
         let redefines = self.is(0, "ALTER")
             && self.is(1, "TABLE")
-            && self.has("MODIFY|CHANGE|CONVERT|FIRST|AFTER");
+            && self.has("MODIFY|CHANGE|CONVERT|FIRST|AFTER|REFERENCES");
         if (!redefines && self.kinds().iter().all(is_harmless)) || !self.may_affect(&pattern) {
             return false;
         }
@@ -87,6 +87,18 @@ impl<'a> Statement<'a> {
         let tokens = self.tokens.iter().take(length).copied().collect();
         (redefines || self.drops_data() || self.has("TRUNCATE"))
             && Self { tokens, ..*self }.may_affect(&pattern)
+    }
+
+    /// Whether an ALTER TABLE keeps the rows, and the types and positions of the first columns.
+    pub fn alters_only_columns_after(&self, first: &[String]) -> bool {
+        let mut names = self.tokens.iter().skip(3).filter_map(|it| identifier(it));
+        self.is(0, "ALTER")
+            && !self.has("FIRST|CONVERT|RENAME|PARTITION|DISCARD")
+            && !names.any(|name| {
+                first
+                    .iter()
+                    .any(|it| it.to_lowercase() == name.to_lowercase())
+            })
     }
 
     pub(crate) fn may_affect(&self, pattern: &TablePattern) -> bool {
@@ -173,6 +185,8 @@ mod tests {
             ("ALTER TABLE t ADD c INT", false),
             ("ALTER TABLE u ADD c INT AFTER t", false),
             ("ALTER TABLE t ADD c INT FIRST", true),
+            ("ALTER TABLE t ADD FOREIGN KEY (a) REFERENCES u (a)", true),
+            ("ALTER TABLE u ADD FOREIGN KEY (a) REFERENCES t (a)", false),
             ("ALTER TABLE d.t DROP PARTITION p", true),
             ("ALTER TABLE u EXCHANGE PARTITION p WITH TABLE t", true),
             ("DELETE FROM T", true),

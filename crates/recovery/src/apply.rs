@@ -249,7 +249,7 @@ impl<P: Primary> Recovery<'_, P> {
     }
 
     /// Holds back a row until its deleted parents are back. Otherwise, it could become the child of
-    /// a new row that has taken the parent's key.
+    /// another row that has taken the parent's key. An update can have passed on a unique value too.
     fn has_parents(&self, damage: &Damage, table: &Table) -> String {
         join(&table.foreign_keys, "", |key| {
             let parents = damage.tables.iter().filter(|it| it.is_parent_of(key));
@@ -265,7 +265,7 @@ impl<P: Primary> Recovery<'_, P> {
                      LIMIT 1) IS NULL",
                     self.qualified(&parent.saved_as),
                     key.condition("s", "p"),
-                    parent.has_changed_keys
+                    parent.has_changed_keys || !key.refers_to_key_of(parent)
                 )
             })
         })

@@ -14,6 +14,8 @@ pub struct Watch {
     pub scope: Scope,
     /// The quoted columns of the saved rows that correspond to [`LoggedKey::prefix`].
     pub columns: Vec<String>,
+    /// For a parent, its columns up to the last one of the key. The others may be altered.
+    pub leading_columns: Option<Vec<String>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -13,6 +13,8 @@ use crate::{BATCH_ROWS_MAX, Damage, Primary, Recovery, Scope, Table, Watch, join
 const KEY_BYTES_PER_SCRIPT: usize = 512 << 10;
 /// After more segments than this, the archive has grown noticeably while it was read.
 const LONG_READING: u64 = 100;
+/// One key of a parent can concern any number of rows.
+const MARKS_PER_TRANSACTION: u64 = 10_000;
 const BATCHES_PER_SCRIPT: usize = 100;
 
 /// The input of `katazuke backup later-changes`.
@@ -74,9 +76,9 @@ impl Position {
 
 /// `katazuke_restored_at` is taken while the recovery holds the row's lock, so a commit with an
 /// earlier time preceded the restoration.
-fn mark(committed_at: &str) -> String {
+fn needs_mark(committed_at: &str) -> String {
     format!(
-        "SET s.katazuke_later=1 WHERE NOT s.katazuke_later \
+        "NOT s.katazuke_later \
          AND (s.katazuke_state<>'restored' OR {committed_at}<s.katazuke_restored_at)"
     )
 }
@@ -165,8 +167,13 @@ impl<P: Primary> Recovery<'_, P> {
                         &rows,
                     )
                 });
-                self.primary.require_space(0).await?;
-                self.run(script).await?;
+                loop {
+                    self.primary.require_space(0).await?;
+                    let counts = self.run(&script).await?;
+                    if !counts.contains(&MARKS_PER_TRANSACTION.to_string()) {
+                        break;
+                    }
+                }
             }
             Ok(())
         };
@@ -177,12 +184,15 @@ impl<P: Primary> Recovery<'_, P> {
     }
 
     async fn mark_batches(&self, table: &Table, batches: Vec<u64>, at: i64) -> io::Result<()> {
-        let (saved, mark) = (self.qualified(&table.saved_as), mark(&at.to_string()));
+        let (saved, needs_mark) = (self.qualified(&table.saved_as), needs_mark(&at.to_string()));
         for batches in batches.chunks(BATCHES_PER_SCRIPT) {
             self.require_space_for(table, batches.len()).await?;
             let script = join(batches, "", |it| {
                 let batch = in_batches(&(*it..it + 1));
-                format!("BEGIN; UPDATE {saved} AS s {mark} AND {batch}; COMMIT;\n")
+                format!(
+                    "BEGIN; UPDATE {saved} AS s SET katazuke_later=1 \
+                     WHERE {needs_mark} AND {batch}; COMMIT;\n"
+                )
             });
             self.run(script).await?;
         }
@@ -201,12 +211,14 @@ impl<P: Primary> Recovery<'_, P> {
             "CREATE TEMPORARY TABLE {keys} (katazuke_id BIGINT AUTO_INCREMENT PRIMARY KEY, \
                katazuke_end BIGINT, katazuke_at BIGINT, {}) ENGINE=InnoDB ROW_FORMAT=DYNAMIC;
              INSERT IGNORE INTO {keys} (katazuke_end, katazuke_at, {prefix}) VALUES {};
-             BEGIN; UPDATE {keys} AS k STRAIGHT_JOIN {saved} AS s USING ({prefix}) {} \
-               AND s.katazuke_row<k.katazuke_end; COMMIT;
+             BEGIN; UPDATE (SELECT DISTINCT s.katazuke_row FROM {keys} AS k STRAIGHT_JOIN {saved} \
+               AS s USING ({prefix}) WHERE {} AND s.katazuke_row<k.katazuke_end \
+               LIMIT {MARKS_PER_TRANSACTION}) AS m STRAIGHT_JOIN {saved} AS t \
+               ON t.katazuke_row=m.katazuke_row SET t.katazuke_later=1; SELECT ROW_COUNT(); COMMIT;
              DROP TEMPORARY TABLE {keys};\n",
             join(columns, ", ", |it| format!("{} {}", it.name, it.definition)),
             rows.join(","),
-            mark("k.katazuke_at")
+            needs_mark("k.katazuke_at")
         )
     }
 }

@@ -78,6 +78,11 @@ pub struct ForeignKey {
 }
 
 impl ForeignKey {
+    pub fn refers_to_key_of(&self, parent: &Table) -> bool {
+        let is_in_key = |name: &str| parent.key.iter().any(|it| it.eq_ignore_ascii_case(name));
+        self.columns.iter().all(|[_, it]| is_in_key(it))
+    }
+
     pub fn condition(&self, child: &str, parent: &str) -> String {
         let equal =
             |[own, referenced]: &[String; 2]| format!("{child}.{own}={parent}.{referenced}");
@@ -148,6 +153,7 @@ impl Table {
             name: self.name.clone(),
             key: self.logged_key.clone(),
             scope,
+            leading_columns: None,
             columns: self.key[..self.logged_key.prefix.len()].to_vec(),
         }
     }

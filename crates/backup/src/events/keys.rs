@@ -81,7 +81,10 @@ impl KeyCollector {
                 (Scope::Written, _) | (Scope::AddedOrRemoved, Change::Insert | Change::Delete) => 1,
                 (Scope::AddedOrRemoved | Scope::Changed, _) => 0,
             };
-            for values in [old, new].into_iter().take(count) {
+            for (values, is_added) in [(old, change == Change::Insert), (new, true)]
+                .into_iter()
+                .take(count)
+            {
                 let literals = key.prefix.iter().zip(values).map(|(kind, value)| {
                     let value = value?.1.as_ref();
                     Some(value.map_or_else(|| "NULL".to_owned(), |it| kind.literal(it)))
@@ -89,7 +92,9 @@ impl KeyCollector {
                 let literals: Option<Vec<String>> = literals.collect();
                 let text = literals.filter(|it| !it.is_empty()).map(|it| it.join(","));
                 table.is_unknown |= text.is_none();
-                if self.failure.is_none() {
+                // A parent that stays away keeps its children out by itself.
+                let is_needed = is_added || text.is_some() || *scope != Scope::AddedOrRemoved;
+                if is_needed && self.failure.is_none() {
                     self.failure = (self.output)(summary, index, text).err();
                 }
             }

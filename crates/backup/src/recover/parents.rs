@@ -68,12 +68,15 @@ async fn read_watch(
         }
         logged.positions.push(position);
     }
+    let count = logged.positions.iter().max().map_or(0, |it| it + 1);
+    let leading_columns = Some(rows[..count].iter().map(|it| it[2].clone()).collect());
     // The names are then spelled as in the binary log.
     Ok(rows.into_iter().next().map(|[database, table, ..]| Watch {
         name: recovery::Name { database, table },
         key: logged,
         scope,
         columns,
+        leading_columns,
     }))
 }
 

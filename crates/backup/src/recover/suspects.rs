@@ -37,8 +37,7 @@ pub(super) struct Effects {
 impl Effects {
     /// Whether the foreign key can delete, and whether it can update, the children of such rows.
     fn pass_on(self, parent: &Schema, cascade: &Cascade) -> (bool, bool) {
-        let mut referenced = cascade.key.columns.iter().map(|[_, it]| it);
-        let refers_to_key = referenced.all(|it| parent.table.key.contains(it));
+        let refers_to_key = cascade.key.refers_to_key_of(&parent.table);
         let changes_reference = self.updates && (self.changes_keys || !refers_to_key);
         let updates = (self.deletes && cascade.on_delete == "SET NULL")
             || (changes_reference && matches!(&*cascade.on_update, "CASCADE" | "SET NULL"));

@@ -168,8 +168,21 @@ impl Scan {
             let statements: Vec<_> = statements
                 .map(|it| Statement::parse(&it.database, &it.text))
                 .collect();
-            for (index, Watch { name, .. }) in watches.iter().enumerate() {
-                let changes = |it: &Statement<'_>| it.may_change_rows(&name.database, &name.table);
+            for (
+                index,
+                Watch {
+                    name,
+                    leading_columns,
+                    ..
+                },
+            ) in watches.iter().enumerate()
+            {
+                let changes = |it: &Statement<'_>| {
+                    it.may_change_rows(&name.database, &name.table)
+                        && !leading_columns
+                            .as_ref()
+                            .is_some_and(|kept| it.alters_only_columns_after(kept))
+                };
                 if summary.is_incomplete || statements.iter().any(changes) {
                     self.write(&summary, index, None)?;
                 }
