@@ -6,6 +6,7 @@ use std::{collections::BTreeMap, io};
 
 use gtid::GtidSet;
 use serde::{Deserialize, Serialize};
+use wire::quote;
 
 use crate::export::in_batches;
 use crate::{BATCH_ROWS_MAX, Damage, Primary, Recovery, Scope, Table, Watch, join};
@@ -151,8 +152,13 @@ impl<P: Primary> Recovery<'_, P> {
                             keys.entry(watch).or_default().push(row);
                         }
                         None => {
-                            self.mark_batches(saved, (*marked..batches).collect(), at)
-                                .await?;
+                            self.mark_batches(
+                                saved,
+                                &request.watches[watch],
+                                (*marked..batches).collect(),
+                                at,
+                            )
+                            .await?;
                             *marked = batches;
                         }
                     }
@@ -183,14 +189,21 @@ impl<P: Primary> Recovery<'_, P> {
         Ok(())
     }
 
-    async fn mark_batches(&self, table: &Table, batches: Vec<u64>, at: i64) -> io::Result<()> {
+    async fn mark_batches(
+        &self,
+        table: &Table,
+        watch: &Watch,
+        batches: Vec<u64>,
+        at: i64,
+    ) -> io::Result<()> {
+        let cause = quote::literal(&format!("change of {} as a whole", watch.name));
         let (saved, needs_mark) = (self.qualified(&table.saved_as), needs_mark(&at.to_string()));
         for batches in batches.chunks(BATCHES_PER_SCRIPT) {
             self.require_space_for(table, batches.len()).await?;
             let script = join(batches, "", |it| {
                 let batch = in_batches(&(*it..it + 1));
                 format!(
-                    "BEGIN; UPDATE {saved} AS s SET katazuke_later=1 \
+                    "BEGIN; UPDATE {saved} AS s SET katazuke_later=1, katazuke_cause={cause} \
                      WHERE {needs_mark} AND {batch}; COMMIT;\n"
                 )
             });
@@ -202,6 +215,11 @@ impl<P: Primary> Recovery<'_, P> {
     /// The temporary table gives the keys the types and collations of their columns.
     fn mark_keys(&self, table: &Table, watch: &Watch, rows: &[String]) -> String {
         let [saved, keys] = [&*table.saved_as, "katazuke_keys"].map(|it| self.qualified(it));
+        let cause = quote::literal(&if watch.scope == Scope::Written {
+            "write to this key".to_owned()
+        } else {
+            format!("parent removed or replaced in {}", watch.name)
+        });
         let prefix = watch.columns.join(", ");
         let columns = table
             .columns
@@ -214,7 +232,8 @@ impl<P: Primary> Recovery<'_, P> {
              BEGIN; UPDATE (SELECT DISTINCT s.katazuke_row FROM {keys} AS k STRAIGHT_JOIN {saved} \
                AS s USING ({prefix}) WHERE {} AND s.katazuke_row<k.katazuke_end \
                LIMIT {MARKS_PER_TRANSACTION}) AS m STRAIGHT_JOIN {saved} AS t \
-               ON t.katazuke_row=m.katazuke_row SET t.katazuke_later=1; SELECT ROW_COUNT(); COMMIT;
+               ON t.katazuke_row=m.katazuke_row SET t.katazuke_later=1, t.katazuke_cause={cause};
+             SELECT ROW_COUNT(); COMMIT;
              DROP TEMPORARY TABLE {keys};\n",
             join(columns, ", ", |it| format!("{} {}", it.name, it.definition)),
             rows.join(","),

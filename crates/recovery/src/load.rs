@@ -146,6 +146,7 @@ impl<P: Primary> Recovery<'_, P> {
 /// `katazuke_damage` is the hash of the row that the transaction left, or `NULL` if it left none.
 /// `katazuke_found` marks a version that someone else had already put back.
 /// `katazuke_later` marks a row whose key, or that of a parent, was written after the damage.
+/// `katazuke_cause` describes one such write.
 /// `katazuke_restored_at` is set if a row was put back because no such write was known.
 /// `SELECT *` returns only the table's own columns.
 fn saved_columns(damage: &Damage, table: &Table) -> String {
@@ -159,7 +160,7 @@ fn saved_columns(damage: &Damage, table: &Table) -> String {
         .collect();
     format!(
         "{}, katazuke_row BIGINT INVISIBLE PRIMARY KEY, katazuke_damage BIGINT UNSIGNED INVISIBLE, \
-         katazuke_found BOOL NOT NULL DEFAULT 0 INVISIBLE, \
+         katazuke_found BOOL NOT NULL DEFAULT 0 INVISIBLE, katazuke_cause TEXT INVISIBLE, \
          katazuke_later BOOL NOT NULL DEFAULT 0 INVISIBLE, katazuke_restored_at BIGINT INVISIBLE, \
          katazuke_state ENUM('saved', 'restored', 'conflict') NOT NULL DEFAULT 'saved' INVISIBLE{}",
         table.column_definitions(),

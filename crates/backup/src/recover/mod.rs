@@ -66,7 +66,19 @@ pub async fn recover(
     let root = Store::open(&options.store)?.for_job();
     let store = locate::open_source(&root, &ClusterName::parse(&options.cluster)?).await?;
     let series = Series::of(&mysqld::version(&options.mysqld).await?);
-    let plan = Box::pin(plan(&store, &options.gtid, series)).await?;
+    let plan = Box::pin(plan(&store, &options.gtid, series)).await;
+    // The advice for a restore is about its manifest.
+    let plan = plan.map_err(|error| match error {
+        BackupError::Other {
+            reason: reason @ "TargetNotArchived",
+            ..
+        } => BackupError::other(
+            reason,
+            "some of the transactions are not in the archive. Check --gtid, or repeat the command \
+             after the time in spec.backup.archiveEvery",
+        ),
+        other => other,
+    })?;
     let backup = read_manifest(&store, &plan.backup.manifest.id).await?;
     let _lock = scratch::acquire(&options.scratch_dir).await?;
     let work_dir = scratch::work_dir(&options.scratch_dir);

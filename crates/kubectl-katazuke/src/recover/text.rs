@@ -34,7 +34,7 @@ pub(super) fn render(report: &Report, args: &RecoverArgs, client: &str) -> Strin
                 if is_cut { ", …" } else { "" }
             ));
             lines.push(format!(
-                "  SELECT * FROM {saved_in} WHERE katazuke_state='conflict';"
+                "  SELECT *, katazuke_cause FROM {saved_in} WHERE katazuke_state='conflict';"
             ));
         }
         if table.overwritten > 0 {
@@ -47,18 +47,17 @@ pub(super) fn render(report: &Report, args: &RecoverArgs, client: &str) -> Strin
                 "  SELECT * FROM {saved_in} WHERE {IS_OVERWRITTEN};"
             ));
         }
-        let counts = [
+        let mut counts = [
             table.deleted,
             table.changed,
             table.restored,
             table.conflicts,
-        ];
-        rows.push(
-            [name]
-                .into_iter()
-                .chain(counts.map(|it| it.to_string()))
-                .collect(),
-        );
+        ]
+        .map(|it| it.to_string());
+        if table.conflicts == 0 && table.left() > 0 {
+            "unchecked".clone_into(&mut counts[3]);
+        }
+        rows.push([name].into_iter().chain(counts).collect());
     }
     let has_conflicts = report.tables.iter().any(|it| it.conflicts > 0);
     if has_conflicts {
@@ -68,9 +67,9 @@ pub(super) fn render(report: &Report, args: &RecoverArgs, client: &str) -> Strin
     }
     if has_conflicts && !args.by_value {
         lines.push(
-            "A row stays a conflict if its key or its parent's key was written after the mistake, or \
-             if either table was altered. To put back each of these \
-             rows that is again as the mistake left it, use --apply --by-value."
+            "Check katazuke_cause before you override the conflicts with --apply --by-value. That \
+             also restores rows that were deleted on purpose since, and attaches each row to \
+             whichever parent has the key now."
                 .to_owned(),
         );
     }

@@ -63,6 +63,12 @@ async fn a_row_whose_parent_was_replaced_is_a_conflict() {
     archiver.stop().await;
     let _archiver = backups.start_archiver_every(&cluster, 3600);
     let primary = &AdminClient::new(&cluster.instances[0]);
+    let unknown = "aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa:1".parse().unwrap();
+    let error = backups
+        .find_damage(primary.instance, &unknown)
+        .await
+        .unwrap_err();
+    assert!(error.to_string().contains("Check --gtid"), "{error}");
     backups.find_damage(primary.instance, &gtids).await.unwrap();
     backups.save_rows(primary, "r").await.unwrap();
     on_both(client, LATER).await;
@@ -79,6 +85,15 @@ async fn a_row_whose_parent_was_replaced_is_a_conflict() {
     assert_eq!(
         rows(client, "SELECT id FROM letters WHERE v=1").await,
         [["2"]]
+    );
+    let causes = "SELECT katazuke_cause FROM r.cards WHERE katazuke_state='conflict' \
+         UNION SELECT katazuke_cause FROM r.tags";
+    assert_eq!(
+        rows(client, causes).await,
+        [
+            ["'change of `shop`.`moved` as a whole'"],
+            ["'parent removed or replaced in `shop`.`users`'"]
+        ]
     );
     let report = backups.apply_by_value(primary, "r").await.unwrap();
     assert!(report.tables.iter().all(|it| it.left() == 0), "{report:?}");
