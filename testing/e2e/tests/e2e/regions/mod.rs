@@ -251,7 +251,7 @@ fn there_and_back_with_backups_a_user_and_an_event() {
     let owner = a.field("mysqluser/reports", "/metadata/uid");
     a.poll_until("the MySQLUser to own its account again", || {
         let query = "SELECT user_attributes->>'$.metadata.katazuke_user' FROM mysql.user WHERE user='reports'";
-        owner == a.admin_sql(query)
+        owner == a.admin_sql_on("shop-0", query)
     });
     a.app_sql("INSERT INTO writes (name) VALUES ('last')");
     wait_until_equal(a, b);
