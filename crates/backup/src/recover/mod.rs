@@ -68,17 +68,18 @@ pub async fn recover(
     let series = Series::of(&mysqld::version(&options.mysqld).await?);
     let plan = Box::pin(plan(&store, &options.gtid, series)).await;
     // The advice for a restore is about its manifest.
-    let plan = plan.map_err(|error| match error {
-        BackupError::Other {
-            reason: reason @ "TargetNotArchived",
-            ..
-        } => BackupError::other(
+    if let Err(BackupError::Other {
+        reason: reason @ "TargetNotArchived",
+        ..
+    }) = plan
+    {
+        return Err(BackupError::other(
             reason,
             "some of the transactions are not in the archive. Check --gtid, or repeat the command \
              after the time in spec.backup.archiveEvery",
-        ),
-        other => other,
-    })?;
+        ));
+    }
+    let plan = plan?;
     let backup = read_manifest(&store, &plan.backup.manifest.id).await?;
     let _lock = scratch::acquire(&options.scratch_dir).await?;
     let work_dir = scratch::work_dir(&options.scratch_dir);
