@@ -43,6 +43,12 @@ async fn short_connections_block_no_source_ports() {
     let cluster = start_cluster(1).await;
     let proxy = Proxy::start(&cluster).await;
     let port = cluster.instances[0].mysql_port;
+    // The agent's login check uses source ports too, unless the account has such a limit.
+    administer(&cluster, 0, "ALTER USER app WITH MAX_QUERIES_PER_HOUR 9999").await;
+    let has_stopped = |it: &wire::AgentState| format!("{:?}", it.application).contains("PER_HOUR");
+    cluster
+        .wait_for_state(0, "the login check to stop", has_stopped)
+        .await;
     // The first login also reads mysqld's greeting.
     Client::connect(proxy.port).await;
     let before = blocked_addresses(&proxy, port).await;
