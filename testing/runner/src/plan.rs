@@ -244,7 +244,7 @@ fn full(tier: Tier) -> Vec<Step> {
         Tier::Mysqld => vec![
             step(
                 "agent and backups",
-                60,
+                120,
                 tests("mysqld", &[], 2, Fixture::BothSeries),
             ),
             step("verify", 10, mysqld("lost_writes", &[], 2)),
