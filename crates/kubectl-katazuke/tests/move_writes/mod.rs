@@ -307,9 +307,10 @@ async fn names_differing_credentials_without_their_values() {
         .to
         .set_secret("shop-app", &[("user", "app"), ("password", "PLANTED")]);
     assert_refused(&world, CONFIRMED, "each MySQLUser the same password").await;
-    for name in ["changed", "generated"] {
-        world.to.add_user(name, Some("PLANTED"));
-    }
+    world.to.set_secret("changed", &[("key", "PLANTED")]);
+    world.to.api.change("mysqlusers", "generated", |it| {
+        it["spec"]["password"] = json!({"secretKeyRef": {"name": "changed", "key": "key"}});
+    });
     expect(
         &world,
         &format!("{CONFIRMED} --dry-run"),
