@@ -85,6 +85,17 @@ impl<'a> AgentConnections<'a> {
         Err(Problem::new(reason, message))
     }
 
+    /// Whether this is the account's primary password on the primary.
+    pub(super) async fn has_password<K: SqlResource>(
+        &mut self,
+        resource: &K,
+        password: &Sensitive,
+    ) -> Result<bool, Problem> {
+        let (primary, password) = (self.primary()?, password.clone());
+        let check = self.call(&primary, resource, Operation::CheckPassword { password });
+        Ok(matches!(check.await?, Response::Done))
+    }
+
     /// Returns a replica that serves reads and is known not to accept the password yet.
     pub(super) async fn find_lagging_replica<K: SqlResource>(
         &mut self,

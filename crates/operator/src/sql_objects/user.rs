@@ -29,13 +29,22 @@ pub(super) async fn ensure(pass: &mut Pass<'_>, user: &MySQLUser) -> Result<Read
     let trust_bundle = trust_bundle(pass)?;
     let name = connection_secret_name(&user.name_any());
     let live = secrets::read_owned_secret(pass, user, &name).await?;
-    let published = live.as_ref().and_then(parse_connection_secret);
+    let mut published = live.as_ref().and_then(parse_connection_secret);
     // An unusable source must not hold up changes to privileges or the end of a grace period.
     let (desired, source_problem) = match (desired_password(pass, user).await, &published) {
         (Ok(desired), _) => (desired, None),
         (Err(problem), Some(published)) => (published.password.clone(), Some(problem)),
         (Err(problem), None) => return Err(problem),
     };
+    // While this cluster was a standby, its source may have gone on to the desired password. An
+    // earlier grace period must not bring back the published one.
+    if let Some(published) = &mut published
+        && published.rotated_at.is_some()
+        && published.password != desired
+        && pass.agents.has_password(user, &desired).await?
+    {
+        published.rotated_at = None;
+    }
     let step = rotation::next_step(&desired, published.as_ref(), grace_period, Timestamp::now());
     let operation = Operation::ensure_user(request(user, &step, published.as_ref()));
     let Response::User {
@@ -89,9 +98,20 @@ pub(super) async fn check_move(pass: &mut Pass<'_>, user: &MySQLUser) -> Result<
     let policy = standby.spec.source.as_ref().and_then(|it| it.promote);
     let is_move = policy == Some(PromotionPolicy::WhenDemoted);
     let compared = async {
-        let password = desired_password(pass, user).await?;
-        let operation = Operation::ComparePassword { password };
-        pass.agents.call_primary(user, operation).await
+        let desired = desired_password(pass, user).await;
+        // Without a usable source, a promotion applies the published password.
+        let applied = if let Ok(desired) = &desired {
+            Some(desired.clone())
+        } else {
+            let name = connection_secret_name(&user.name_any());
+            let live = secrets::read_owned_secret(pass, user, &name).await?;
+            live.as_ref().and_then(stored_password)
+        };
+        if let Some(password) = applied {
+            let operation = Operation::ComparePassword { password };
+            pass.agents.call_primary(user, operation).await?;
+        }
+        desired
     };
     match compared.await {
         // An outdated agent postpones the demotion itself.

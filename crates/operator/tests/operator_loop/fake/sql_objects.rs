@@ -43,7 +43,13 @@ impl SqlModel {
             return rejection.clone();
         }
         match operation {
-            Operation::CheckPassword { .. } if self.lagging.contains(instance) => {
+            Operation::CheckPassword { password }
+                if self.lagging.contains(instance)
+                    || self
+                        .accounts
+                        .get(&name)
+                        .is_none_or(|it| it.password != password.0) =>
+            {
                 let message = "lagging".to_owned();
                 return Response::Postponed { message };
             }

@@ -180,4 +180,28 @@ async fn reports_a_password_that_a_move_would_replace() {
     put_password_secret(&env, "chosen", "east");
     // Unlike an agent, the model accepts changes on a standby.
     wait_for_reason(&env, USERS, "web", "Reconciled").await;
+
+    // The source goes on to a third password during this side's grace period.
+    let rotate_on_source = |password: &str| {
+        with_mysql(&env, |sql| {
+            let account = sql.accounts.get_mut("orders").unwrap();
+            account.old_password = Some(std::mem::replace(
+                &mut account.password,
+                password.to_owned(),
+            ));
+        });
+    };
+    for password in ["second", "third"] {
+        rotate_on_source(password);
+        put_password_secret(&env, "chosen", password);
+        env.wait_until(password, WAIT_TIMEOUT, |env| {
+            assert_eq!(accepted_passwords(env)[0], password);
+            published_password(env) == password
+        })
+        .await;
+    }
+
+    rotate_on_source("fourth");
+    env.api.delete("secrets", "chosen");
+    wait_for_reason(&env, USERS, "web", "PasswordDiffers").await;
 }
