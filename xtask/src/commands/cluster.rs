@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand, ValueEnum};
 use testbed::cluster::{self, Cluster, ClusterError, ExistingClusterPolicy, UpOptions};
 use testbed::host::Progress;
-use testbed::image::{BuildProfile, ImageError, MysqlImage, load_katazuke};
+use testbed::image::{BuildProfile, ImageError, MysqlImage, load_katazuke, load_program};
 
 use super::TaskResult;
 
@@ -130,13 +130,17 @@ fn up(nodes: u8, existing: ExistingClusterPolicy) -> TaskResult {
         existing,
         progress,
     })?;
-    match load_katazuke(&cluster, BuildProfile::Debug) {
-        Ok(()) => progress.step("katazuke image loaded"),
-        // A cluster is of use before the product compiles.
-        Err(error @ ImageError::NoBinary { .. }) => {
-            progress.step(&format!("no katazuke image yet: {error}"));
+    if let Some(binary) = std::env::var_os("KATAZUKE_BINARY") {
+        load_program(&cluster, binary.as_ref())?;
+    } else {
+        match load_katazuke(&cluster, BuildProfile::Debug) {
+            Ok(()) => progress.step("katazuke image loaded"),
+            // A cluster is of use before the product compiles.
+            Err(error @ ImageError::NoBinary { .. }) => {
+                progress.step(&format!("no katazuke image yet: {error}"));
+            }
+            Err(error) => return Err(error.into()),
         }
-        Err(error) => return Err(error.into()),
     }
     eprintln!("export KUBECONFIG={}", cluster.kubeconfig().display());
     Ok(ExitCode::SUCCESS)
