@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use mysql_async::{ClientIdentity, Conn, OptsBuilder, Row, SslOpts, prelude::Queryable};
 use tokio::time::timeout;
 use wire::{
-    backup::{BACKUP_USER, STANDBY_LOCK},
+    backup::{BACKUP_USER, STANDBY_LOCK, SUPERSEDED_LOCK},
     layout,
 };
 
@@ -64,6 +64,8 @@ pub(crate) struct InstanceState {
     pub(crate) is_read_only_primary: bool,
     /// Set on the primary of a standby. A channel that does not exist yet counts as disconnected.
     pub(crate) source_channel: Option<SourceChannel>,
+    /// Demoted, and unable to follow its writable peer. False in the states that a [`Session`] polls.
+    pub(crate) is_superseded: bool,
     /// Empty in the states that a [`Session`] polls.
     pub(crate) settings: Settings,
 }
@@ -126,6 +128,8 @@ pub(crate) async fn read_state(
     let mut session = Session::open(address, tls_dir).await?;
     let mut state = session.read_state().await?;
     state.settings = bounded(address, read_settings(&mut session.connection)).await?;
+    state.is_superseded = state.is_standby()
+        && bounded(address, is_locked(&mut session.connection, SUPERSEDED_LOCK)).await?;
     session.close().await;
     Ok(state)
 }
@@ -152,7 +156,7 @@ async fn query_state(connection: &mut Conn) -> Result<Option<InstanceState>, mys
             if let Some(channels) = query_channels(connection).await? {
                 let parse = |row| parse_source_channel(row, SignedDuration::from_secs(net_timeout));
                 state.source_channel = channels.iter().find_map(parse);
-                if channels.is_empty() && is_open_standby(connection).await? {
+                if channels.is_empty() && is_locked(connection, STANDBY_LOCK).await? {
                     state.source_channel = Some(SourceChannel::default());
                 }
                 state.is_writable = state.is_standby();
@@ -164,8 +168,8 @@ async fn query_state(connection: &mut Conn) -> Result<Option<InstanceState>, mys
     Ok(Some(state))
 }
 
-async fn is_open_standby(connection: &mut Conn) -> Result<bool, mysql_async::Error> {
-    let statement = format!("SELECT IS_USED_LOCK('{STANDBY_LOCK}') IS NOT NULL LIMIT 1");
+async fn is_locked(connection: &mut Conn, name: &str) -> Result<bool, mysql_async::Error> {
+    let statement = format!("SELECT IS_USED_LOCK('{name}') IS NOT NULL LIMIT 1");
     let is_held: Option<bool> = connection.query_first(statement).await?;
     Ok(is_held == Some(true))
 }

@@ -58,6 +58,8 @@ pub(super) fn next_step(
     let lost = archived.subtract(&primary.executed);
     let new = primary.executed.subtract(&archived);
     let purged = primary.purged.subtract(&archived);
+    // The mark outlasts an unreachable peer and a restart of the agent.
+    let superseded = primary.is_superseded || (end.superseded && complete_until.is_none());
     match (lost.is_empty(), new.is_empty()) {
         (false, true) => Step::WaitForCurrentPrimary(lost),
         (false, false) => Step::Publish(Box::new(SegmentHeader {
@@ -68,6 +70,10 @@ pub(super) fn next_step(
         })),
         (true, false) if !purged.is_empty() => Step::FetchPurged(purged),
         (true, false) => Step::Copy(new),
+        (true, true) if superseded != end.superseded => Step::Publish(Box::new(SegmentHeader {
+            superseded,
+            ..end.successor()
+        })),
         (true, true) => match complete_until {
             Some(time) if time.duration_since(end.complete_until) >= IDLE_SEGMENT_INTERVAL => {
                 Step::Publish(Box::new(SegmentHeader {

@@ -102,6 +102,8 @@ impl SegmentWriter {
         if is_late && !is_original && time != Timestamp::UNIX_EPOCH {
             self.header.record_late_commit(time);
         }
+        // Once the peer's transactions arrive, `late_commits` has the affected times.
+        self.header.superseded &= is_original;
         self.header.last_transaction =
             is_original.then_some((transaction.gtid, transaction.committed_at));
     }
@@ -113,6 +115,7 @@ impl SegmentWriter {
         caught_up_at: Option<Timestamp>,
         store_time: Timestamp,
     ) -> Result<SegmentHeader, BackupError> {
+        self.header.superseded &= caught_up_at.is_none();
         self.header.uploaded_at = Some(store_time);
         let mut inline = Bytes::from(self.encoder.finish().map_err(compression_failed)?);
         let is_large = !self.pieces.is_empty() || inline.len() > PIECE_BYTES;

@@ -46,6 +46,9 @@ pub(crate) struct SegmentHeader {
     /// The newest such period. Older archivers drop it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) late_commits: Option<LateCommits>,
+    /// Another cluster has taken over the writes, and none of them has arrived to show since when.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) superseded: bool,
     /// By the store's clock. Absent in segments of older archivers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) uploaded_at: Option<Timestamp>,

@@ -39,6 +39,8 @@ pub(crate) struct RestorePlan {
     pub(crate) inexact: Option<String>,
     /// Why the result may lack transactions from before the target time.
     pub(super) early_end: Option<String>,
+    /// The result may lack another region's writes. A target transaction or backup is still exact.
+    pub(super) is_superseded: bool,
 }
 
 /// Opens the directory of the only cluster that matches `name`. A cluster without a backup cannot
@@ -144,6 +146,7 @@ pub(crate) async fn locate(
                 .difference_in_backup(backup)
                 .map(exactness::describe),
             early_end: None,
+            is_superseded: false,
         });
     }
     let newest = segments::find_newest(store, catalog.newest_known_segment()).await?;
@@ -151,6 +154,8 @@ pub(crate) async fn locate(
     let end = read_header(store, newest.sequence).await;
     let window = catalog.describe_window(store, end.as_ref().ok()).await;
     let refuse = |problem: &str| BackupError::Unrestorable(format!("{target} {problem}. {window}"));
+    let is_superseded =
+        !matches!(target, Target::BeforeGtid(_)) && end.as_ref().is_ok_and(|it| it.superseded);
     let mut sizes = SegmentSizes::new();
     let segment = match (target, end) {
         (Target::Latest, end) => end?,
@@ -218,6 +223,7 @@ pub(crate) async fn locate(
         sizes,
         inexact: difference(backup).map(exactness::describe),
         early_end,
+        is_superseded,
         gtids,
     })
 }
@@ -290,6 +296,18 @@ pub(super) fn refuse_early_end(cause: &str) -> BackupError {
          backup search, and restore with --before-gtid (spec.restore.beforeGtid). To accept the \
          earlier end instead, annotate the new MySQLCluster with {ACCEPT_INEXACT_RESTORE}=true, or \
          restore with --accept-inexact"
+    ))
+}
+
+pub(super) const SUPERSEDED: &str =
+    "another region took over the writes, and this cluster could not follow it";
+
+pub(super) fn refuse_superseded() -> BackupError {
+    BackupError::Inexact(format!(
+        "the restored data could lack acknowledged writes, because {SUPERSEDED}. Restore the \
+         backups of that region. For a time before its promotion, or for the rows that only this \
+         cluster had, annotate the new MySQLCluster with {ACCEPT_INEXACT_RESTORE}=true, or restore \
+         with --accept-inexact"
     ))
 }
 

@@ -62,6 +62,9 @@ pub async fn restore(
     let series = Series::of(&mysqld::version(&options.mysqld).await?);
     let plan = locate::locate(&store, &catalog, options.backup.as_deref(), &target, series).await?;
     plan::check_compatible(&plan.backup, series, &mysqld::read_my_cnf(&options.mysqld)?)?;
+    if plan.is_superseded && !options.accept_inexact {
+        return Err(locate::refuse_superseded());
+    }
     if let Some(cause) = plan.early_end.as_ref().filter(|_| !options.accept_inexact) {
         return Err(locate::refuse_early_end(cause));
     }
@@ -150,8 +153,12 @@ fn store_warnings(catalog: &Catalog, plan: &RestorePlan) -> Vec<String> {
     let early_end = plan.early_end.as_ref().map(|cause| {
         format!("Transactions from before the target time may be missing, because {cause}.")
     });
+    let superseded = plan
+        .is_superseded
+        .then(|| format!("Writes may be missing, because {}.", locate::SUPERSEDED));
     inexact
         .into_iter()
+        .chain(superseded)
         .chain(early_end)
         .chain(failed)
         .chain(damaged)

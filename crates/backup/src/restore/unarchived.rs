@@ -84,6 +84,9 @@ impl UnarchivedTarget<'_> {
 
     /// `None` if a gap separates the archive's end from every backup.
     fn advise_latest(&self) -> Option<String> {
+        if self.end.superseded {
+            return Some("Another region took over the writes. Restore its backups".to_owned());
+        }
         self.catalog.restorable_from(self.end)?;
         // A named backup without a target is restored without a replay.
         let also = self.named.map_or("", |_| " and spec.restore.backup");

@@ -2,9 +2,9 @@
 //! MySQLCluster. A promotion replaces another password, and locks the account of another user. The
 //! operator has the passwords of MySQLUsers compared.
 
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
-use tokio::time::Instant;
 use wire::demotion::PeerVerdict;
 
 use crate::error::CommandError;
@@ -21,6 +21,16 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The operator repeats a comparison until the MySQLUser is deleted.
 const DIFFERENCE_LIFETIME: Duration = Duration::from_mins(2);
 
+/// Without an operator, the lack of a new comparison says nothing about the MySQLUser.
+fn expire(differences: &mut BTreeMap<String, Instant>, has_operator: bool, now: Instant) {
+    differences.retain(|_, since| {
+        if !has_operator {
+            *since = now;
+        }
+        now.duration_since(*since) < DIFFERENCE_LIFETIME
+    });
+}
+
 #[derive(Default)]
 pub(super) struct AppLoginCheck {
     checked_at: Option<Instant>,
@@ -32,9 +42,10 @@ pub(super) struct AppLoginCheck {
 
 impl AppLoginCheck {
     /// `None` if the source may be demoted.
-    pub(super) fn verdict(&self, running: &RunningMysqld) -> Option<PeerVerdict> {
+    pub(super) fn verdict(&self, agent: &Agent, running: &RunningMysqld) -> Option<PeerVerdict> {
+        let has_operator = agent.operator_presence.disconnected_for().is_zero();
         let accounts = &mut lock(&running.state).differing_accounts;
-        accounts.retain(|_, found_at| found_at.elapsed() < DIFFERENCE_LIFETIME);
+        expire(accounts, has_operator, Instant::now());
         let declared = accounts.keys().next().map(|name| {
             format!(
                 "The standby's MySQLUser for the account {name} has another password than the \
@@ -100,5 +111,24 @@ impl AppLoginCheck {
         };
         self.compared = Some((inputs, is_match));
         Ok((!is_match).then_some("password"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_difference_outlasts_an_outage_of_the_operator() {
+        let start = Instant::now();
+        let mut differences = BTreeMap::from([("jobs".to_owned(), start)]);
+        for (minute, has_operator, remaining) in [(10, false, 1), (11, true, 1), (12, true, 0)] {
+            expire(
+                &mut differences,
+                has_operator,
+                start + Duration::from_mins(minute),
+            );
+            assert_eq!(differences.len(), remaining, "minute {minute}");
+        }
     }
 }

@@ -12,7 +12,7 @@ use katazuke_core::{
     },
 };
 use tokio::time::{Instant, sleep};
-use wire::backup::STANDBY_LOCK;
+use wire::backup::{STANDBY_LOCK, SUPERSEDED_LOCK};
 use wire::source::{SourceLink, Writers};
 
 use super::announcement::{self, Announcement};
@@ -173,7 +173,7 @@ impl SourceMonitor<'_> {
                 return RETRY_INTERVAL;
             }
         };
-        self.allow_archiving().await;
+        self.set_lock(STANDBY_LOCK, true).await;
         if !local.is_read_only && Instant::now() >= self.next_protection {
             self.restore_read_only().await;
         }
@@ -193,6 +193,13 @@ impl SourceMonitor<'_> {
                 RETRY_INTERVAL,
             ),
         };
+        let cannot_follow = self.rolled_back().is_some()
+            || matches!(
+                assessment.state,
+                SourceState::Diverged(_) | SourceState::Stopped(_)
+            );
+        let is_superseded = cannot_follow && self.agent.published.demotion().awaits_peer;
+        self.set_lock(SUPERSEDED_LOCK, is_superseded).await;
         announcement::publish(&mut self.local, assessment.announcement.as_ref()).await;
         self.publish(assessment, lag);
         if self
@@ -206,11 +213,14 @@ impl SourceMonitor<'_> {
     }
 
     /// The lock ends with the monitor's session, so it is taken again after a reconnection.
-    async fn allow_archiving(&mut self) {
-        let statement =
-            format!("DO IF(IS_FREE_LOCK('{STANDBY_LOCK}'), GET_LOCK('{STANDBY_LOCK}', 0), 0)");
+    async fn set_lock(&mut self, name: &str, is_held: bool) {
+        let statement = if is_held {
+            format!("DO IF(IS_FREE_LOCK('{name}'), GET_LOCK('{name}', 0), 0)")
+        } else {
+            format!("DO RELEASE_LOCK('{name}')")
+        };
         if let Err(error) = self.local.execute(&statement).await {
-            tracing::warn!(%error, "failed to mark the standby primary as open for the archiver");
+            tracing::warn!(%error, name, "failed to update a lock that the archiver reads");
         }
     }
 
@@ -311,7 +321,7 @@ impl SourceMonitor<'_> {
                         own: sample.own_gtids(),
                         verdict: self
                             .app_login
-                            .verdict(self.running)
+                            .verdict(self.agent, self.running)
                             .unwrap_or_else(|| comparison::verdict(self.running)),
                     }
                 }),

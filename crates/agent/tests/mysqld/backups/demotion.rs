@@ -1,7 +1,8 @@
 //! The archive of a cluster that becomes a standby.
 
 use jiff::Timestamp;
-use wire::{Command, source::SOURCE_CHANNEL};
+use mysql_async::prelude::Queryable;
+use wire::{Command, backup::SUPERSEDED_LOCK, source::SOURCE_CHANNEL};
 
 use super::{assert_contains, insert, restored_rows, start_archiving, time_now};
 use crate::no_op_transactions::run_as_admin;
@@ -34,6 +35,20 @@ async fn a_time_at_which_both_regions_were_writable_is_refused() {
         cluster.instances[0].mysql_port
     );
     run_as_admin(&cluster, 0, &channel).await;
+    let mut agent = cluster.instances[0].admin_client().await.unwrap();
+    for call in [
+        format!("GET_LOCK('{SUPERSEDED_LOCK}', 0)"),
+        "RELEASE_ALL_LOCKS()".to_owned(),
+    ] {
+        agent.query_drop(format!("DO {call}")).await.unwrap();
+        archiver.wait_for_round().await;
+        for target in [&[][..], &[during.as_str()]] {
+            let refusal = backups.failed_restore(target).await;
+            assert_contains(&refusal, &["RestoreInexact", "could not follow"]);
+        }
+    }
+    assert_eq!(restored_rows(&backups, &["--accept-inexact"]).await, [100]);
+
     run_as_admin(&cluster, 0, &peer_insert(1, peer_wrote_at)).await;
     let after = time_now();
     archiver.wait_for_round().await;

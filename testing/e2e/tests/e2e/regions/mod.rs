@@ -390,4 +390,18 @@ fn cancels_and_returns_after_a_forced_promotion() {
         )),
         "1\na\nb\nc\nextra"
     );
+
+    // Its backups lack the row `d`.
+    let _store = ObjectStore::start(&test_bed().cluster).unwrap();
+    let patch = json!({"spec": {"backup": {"store": backup::store()}}});
+    test_bed().patch_cluster(&a.name, patch).unwrap();
+    a.wait_until("a backup", |it| it.is_condition_true(BACKED_UP));
+    let copy = ClusterFixture::namespace_only("return-copy");
+    backup::apply_credentials(&copy, SECRET_ACCESS_KEY);
+    copy.apply_spec(&backup::restore_spec(a));
+    let annotation = "mysql.katazuke.dev/accept-inexact-restore=true";
+    copy.wait_for_problem(&["could not follow", annotation]);
+    copy.kubectl(&["annotate", "mysqlcluster/shop", annotation]);
+    backup::wait_until_restored(&copy);
+    assert_eq!(copy.app_sql(ROWS), "a\nb\nc\nextra");
 }
