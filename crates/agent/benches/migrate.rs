@@ -30,6 +30,8 @@ const TABLE: &str = "CREATE TABLE shop.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, 
 const ROWS: &str = "INSERT INTO shop.t WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i+1 \
      FROM n WHERE i<1000) SELECT NULL, RAND()*1e9, HEX(RANDOM_BYTES(64)), HEX(RANDOM_BYTES(32)) \
      FROM n, n AS m WHERE m.i <= 20";
+const LARGE_ROWS: &str = "SET sql_log_bin=0; CREATE TABLE shop.large (id BIGINT PRIMARY KEY, v LONGTEXT); \
+     INSERT INTO shop.large SELECT id, REPEAT(pad, 62500) FROM shop.t LIMIT 100; DROP TABLE shop.t";
 const SERVER: [&str; 2] = [
     "--innodb-buffer-pool-size=512M",
     "--innodb-redo-log-capacity=1G",
@@ -61,6 +63,8 @@ async fn main() {
         let other = measure("mydumper and myloader", &source, mydumper(&source)).await;
         println!("{:.1} times as fast as mydumper and myloader", other / ours);
     }
+    source.run(LARGE_ROWS).await;
+    run("logical copy of 100 rows of 4 MB", "--current").await;
 }
 
 /// Returns the copy's seconds, and prints them with the slowest write on the source.

@@ -1,5 +1,7 @@
 //! The server binary. Dispatches each subcommand to the crate that implements it.
 
+mod packet_buffers;
+
 use std::{path::PathBuf, process::ExitCode};
 
 use clap::{Parser, Subcommand};
@@ -53,7 +55,14 @@ fn main() -> ExitCode {
         eprintln!("katazuke: {error}");
         return ExitCode::FAILURE;
     }
-    match Command::parse() {
+    let command = Command::parse();
+    if matches!(command, Command::Agent(Agent::Run(_)) | Command::Backup(_))
+        && let Err(error) = packet_buffers::limit()
+    {
+        eprintln!("katazuke: failed to execute itself with a limit on packet buffers: {error}");
+        return ExitCode::FAILURE;
+    }
+    match command {
         Command::Operator(options) => operator::main(*options),
         Command::Explain(args) => operator::explain::print_explanation(&args),
         Command::LogLevel(args) => logs::run_log_level(&args),
