@@ -171,6 +171,10 @@ impl<'a> FloorScript<'a> {
             "STOP REPLICA IO_THREAD",
             "SELECT WAIT_FOR_EXECUTED_GTID_SET(received_transaction_set) \
              FROM performance_schema.replication_connection_status",
+            // The receiver may have stopped within a transaction (fact 13).
+            "SELECT processlist_id INTO @coordinator FROM performance_schema.threads \
+             WHERE name='thread/sql/replica_sql'",
+            "KILL @coordinator",
             "STOP REPLICA",
             "RESET REPLICA ALL",
             "SET GLOBAL rpl_semi_sync_source_enabled=ON",
