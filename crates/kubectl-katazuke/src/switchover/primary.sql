@@ -7,7 +7,7 @@ SELECT JSON_ARRAYAGG(CONCAT(owner_thread_id, ':', owner_event_id)) INTO @holders
 FROM metadata_locks
 WHERE object_type = 'GLOBAL' AND lock_type = 'INTENTION_EXCLUSIVE' AND lock_status = 'GRANTED';
 
-DO SLEEP(IF(@holders IS NULL, 0, 2.5));
+DO SLEEP(IF(@holders IS NULL, 1, 2.5));
 
 SELECT JSON_OBJECT('blocker', JSON_OBJECT('id', processlist_id,
   'user', COALESCE(processlist_user, 'the server'), 'seconds', GREATEST(MAX(processlist_time), 0)))
@@ -17,13 +17,15 @@ WHERE object_type = 'GLOBAL' AND lock_type = 'INTENTION_EXCLUSIVE' AND lock_stat
   AND processlist_id IS NOT NULL AND name NOT LIKE 'thread/sql/replica%'
 GROUP BY processlist_id, processlist_user ORDER BY MAX(processlist_time) DESC LIMIT 5;
 
--- A proxy marks its connections with an attribute.
+-- A proxy marks its connections with an attribute. The agent's login check looks like an application
+-- inside the Pod, so a local session counts only if it has outlasted the pause above.
 SELECT JSON_OBJECT('direct',
   JSON_OBJECT('cause', 'direct', 'user', processlist_user, 'sessions', COUNT(*)))
 FROM threads
 WHERE name = 'thread/sql/one_connection' AND processlist_id <> CONNECTION_ID()
   AND processlist_user NOT IN ('katazuke_agent', 'katazuke_backup')
   AND processlist_user NOT REGEXP '^kz_.*(-[0-9]+([.][0-9]+)?|_[0-9a-f]{12})$'
+  AND (processlist_id < CONNECTION_ID() OR processlist_host NOT IN ('127.0.0.1', 'localhost'))
   AND processlist_id NOT IN (
     SELECT /*+ SUBQUERY(MATERIALIZATION) */ processlist_id FROM session_connect_attrs
     WHERE attr_name = 'katazuke_session')

@@ -54,7 +54,14 @@ fn agrees_with_the_switchover() {
         "primary": "shop-0", "target": "shop-1", "blockers": [], "unknown": [],
         "sessions": {"moved": 1, "closed": closed},
     });
+    // Brief sessions inside the Pod, like those of the agent's login check.
+    let mut local = cluster.plugin_command("mysql");
+    local.args(["--admin", "--", "--unbuffered", "--commands"]);
+    let input = "SELECT 'ready', SLEEP(0.2);\nconnect;\n".repeat(100);
+    let mut logins = BackgroundClient::start(&mut local, &input);
+    logins.wait_for_output("ready");
     assert_eq!(dry_run(cluster), (Some(0), expected));
+    assert!(logins.output().matches("ready\t0").count() > 1);
 
     assert_eq!(
         Load::start(cluster, &[], OnError::Fail).switch_over(1),
