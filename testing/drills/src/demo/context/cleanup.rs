@@ -108,8 +108,11 @@ async fn delete_once(run: &Run<'_>, installation: Installation) -> Result<Remain
 /// Deleting the CRD deletes every MySQLCluster, including any created during the demo.
 async fn has_clusters(run: &Run<'_>) -> Result<bool, kube::Error> {
     let clusters = Api::<MySQLCluster>::all(run.harness.client());
-    let clusters = clusters.list_metadata(&ListParams::default()).await?;
-    Ok(!clusters.items.is_empty())
+    match clusters.list_metadata(&ListParams::default()).await {
+        // This CRD is deleted before the others.
+        Err(kube::Error::Api(status)) if status.code == 404 => Ok(false),
+        listed => Ok(!listed?.items.is_empty()),
+    }
 }
 
 /// The provisioner deletes a volume after its claim, if the reclaim policy allows it.
