@@ -33,6 +33,7 @@ pub struct DriverClient {
     cluster: MysqlClusterName,
     child: Child,
     folder: TempDir,
+    tally: Tally,
 }
 
 impl DriverClient {
@@ -81,15 +82,17 @@ impl DriverClient {
             name,
             cluster: cluster.clone(),
             folder,
+            tally: Tally::default(),
         })
     }
 
     /// The writes so far. Fails if the program has exited.
-    pub fn tally(&mut self) -> Result<Tally, HarnessError> {
-        match self.exit_status()? {
-            Some(status) => Err(self.exit_error(status)),
-            None => Ok(Tally::parse(&self.output("stdout")?)),
+    pub fn tally(&mut self) -> Result<&Tally, HarnessError> {
+        if let Some(status) = self.exit_status()? {
+            return Err(self.exit_error(status));
         }
+        self.tally.update(&self.output("stdout")?);
+        Ok(&self.tally)
     }
 
     /// Stops the program and checks its rows on the primary.
@@ -108,7 +111,8 @@ impl DriverClient {
         if !status.success() {
             return Err(self.exit_error(status));
         }
-        let tally = Tally::parse(&self.output("stdout")?);
+        let mut tally = std::mem::take(&mut self.tally);
+        tally.update(&self.output("stdout")?);
         let snapshot = harness.snapshot(&cluster)?;
         let primary = snapshot.as_ref().and_then(|it| it.primary());
         let mut session = harness.app_session(&cluster, primary.unwrap_or_default())?;

@@ -13,29 +13,30 @@ pub struct Tally {
     pub slowest_milliseconds: u64,
     /// Only the Go client reports these.
     pub connection_attempts: usize,
+    counted_bytes: usize,
 }
 
 impl Tally {
-    /// Ignores an unterminated last line and lines in other formats, such as sysbench's report.
-    pub(super) fn parse(output: &str) -> Self {
-        let mut tally = Self::default();
-        let complete = output.rsplit_once('\n').unwrap_or_default().0;
-        for line in complete.lines() {
+    /// Counts the lines that `output` has gained. Ignores an unterminated last line and lines in
+    /// other formats, such as sysbench's report.
+    pub(super) fn update(&mut self, output: &str) {
+        let end = output.rfind('\n').map_or(0, |it| it + 1);
+        for line in output[self.counted_bytes..end].lines() {
             let mut words = line.splitn(3, ' ');
             match (words.next(), words.next().map(str::parse), words.next()) {
                 (Some("ok"), Some(Ok(number)), Some(milliseconds)) => {
-                    tally.acknowledged.insert(number);
+                    self.acknowledged.insert(number);
                     let milliseconds = milliseconds.parse().unwrap_or_default();
-                    tally.slowest_milliseconds = tally.slowest_milliseconds.max(milliseconds);
+                    self.slowest_milliseconds = self.slowest_milliseconds.max(milliseconds);
                 }
                 (Some("error"), Some(Ok(number)), Some(message)) => {
-                    tally.errors.push((number, message.to_owned()));
+                    self.errors.push((number, message.to_owned()));
                 }
-                (Some("connect"), None, None) => tally.connection_attempts += 1,
+                (Some("connect"), None, None) => self.connection_attempts += 1,
                 _ => {}
             }
         }
-        tally
+        self.counted_bytes = end;
     }
 
     /// Describes the first difference from `rows`, which are words of the form `NUMBER:COMPLETE`.
@@ -80,10 +81,17 @@ mod tests {
 
     const OUTPUT: &str = "Threads started!\nok 1 900\nerror 2 connection lost\nok 3 4\nok 4 1";
 
+    /// The output arrives one byte at a time.
+    fn tally() -> Tally {
+        let mut tally = Tally::default();
+        (0..=OUTPUT.len()).for_each(|end| tally.update(&OUTPUT[..end]));
+        tally
+    }
+
     #[test]
     fn counts_only_complete_lines() {
         assert_eq!(
-            Tally::parse(OUTPUT).to_string(),
+            tally().to_string(),
             "2 writes, 1 errors, slowest write 900 ms; first error: connection lost"
         );
     }
@@ -101,7 +109,7 @@ mod tests {
             ),
             ("5:1", Some("write 5 exists but was never reported")),
         ] {
-            let difference = Tally::parse(OUTPUT).find_difference(rows);
+            let difference = tally().find_difference(rows);
             assert_eq!(difference.as_deref(), expected, "{rows}");
         }
     }

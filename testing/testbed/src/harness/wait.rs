@@ -6,6 +6,8 @@ use super::{Environment, HarnessError, MysqlClusterName, StatusSnapshot, TestHar
 use crate::terminal::Terminal;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The progress line needs its own request, which takes CPU time from the Pods under test.
+const SUMMARY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The description and timeout of a wait.
 #[derive(Debug)]
@@ -27,14 +29,15 @@ impl<C: Environment> TestHarness<C> {
         mut found: impl FnMut(&Self) -> Result<Option<T>, HarnessError>,
     ) -> Result<T, HarnessError> {
         let deadline = Instant::now() + Duration::from_secs(wait.seconds_max);
+        let (mut summary, mut next_summary) = (String::new(), Instant::now());
         loop {
             if self.cluster.is_interrupted() {
                 return Err(HarnessError::Interrupted);
             }
-            let (trouble, sentence) = match found(self) {
+            let trouble = match found(self) {
                 Ok(Some(value)) => return Ok(value),
-                Ok(None) => (None, self.status_summary(about)),
-                Err(error @ HarnessError::Api { .. }) => (Some(error), String::new()),
+                Ok(None) => None,
+                Err(error @ HarnessError::Api { .. }) => Some(error),
                 Err(other) => return Err(other),
             };
             if Instant::now() > deadline {
@@ -44,8 +47,11 @@ impl<C: Environment> TestHarness<C> {
                     diagnostics: self.describe_cluster(about),
                 }));
             }
-            let detail = trouble.map_or(sentence, |error| error.to_string());
-            terminal.show_waiting(&format!("{} ({detail})", wait.what));
+            if Instant::now() >= next_summary {
+                summary = trouble.map_or_else(|| self.status_summary(about), |it| it.to_string());
+                next_summary = Instant::now() + SUMMARY_INTERVAL;
+            }
+            terminal.show_waiting(&format!("{} ({summary})", wait.what));
             std::thread::sleep(POLL_INTERVAL);
         }
     }

@@ -65,7 +65,7 @@ fn drivers_see_no_error_in_switchovers_and_an_upgrade() {
     let old_pods = cluster.pods();
     patch_spec(cluster, &json!({"image": MYSQL}));
     cluster.poll_with_timeout(UPGRADE_SECONDS_MAX, "every instance to be replaced", || {
-        load.tallies();
+        load.write_counts();
         let pods = cluster.pods();
         pods.iter().all(|pod| !old_pods.contains(pod))
     });
@@ -98,8 +98,9 @@ fn proxy_replacement_and_a_primary_crash_lose_no_write() {
         proxied.wait_until_available();
         load.wait_for_writes();
     }
-    for (client, tally) in load.tallies() {
-        println!("after replacing the proxy Pods: {client}: {tally}");
+    for client in &mut load.clients {
+        let tally = client.tally().unwrap().to_string();
+        println!("after replacing the proxy Pods: {}: {tally}", client.name);
     }
 
     let old_primary = cluster.wait_until_healthy().primary().unwrap().to_owned();
@@ -248,22 +249,24 @@ impl<'a> Load<'a> {
         load
     }
 
-    fn tallies(&mut self) -> BTreeMap<String, Tally> {
-        let mut tallies = BTreeMap::new();
+    /// Checks each client's errors, and returns its number of acknowledged writes.
+    fn write_counts(&mut self) -> BTreeMap<String, usize> {
+        let mut write_counts = BTreeMap::new();
         for client in &mut self.clients {
+            let name = client.name.clone();
             let tally = client.tally().unwrap_or_else(|error| panic!("{error}"));
-            self.on_error.check(&client.name, &tally);
-            tallies.insert(client.name.clone(), tally);
+            self.on_error.check(&name, tally);
+            write_counts.insert(name, tally.acknowledged.len());
         }
-        tallies
+        write_counts
     }
 
     fn wait_for_writes(&mut self) {
-        let (cluster, before) = (self.cluster, self.tallies());
+        let (cluster, before) = (self.cluster, self.write_counts());
         cluster.poll_until("every client to write", || {
-            self.tallies().iter().all(|(client, now)| {
-                now.acknowledged.len() >= before[client].acknowledged.len() + REQUIRED_WRITES
-            })
+            self.write_counts()
+                .iter()
+                .all(|(client, now)| *now >= before[client] + REQUIRED_WRITES)
         });
     }
 
@@ -271,7 +274,7 @@ impl<'a> Load<'a> {
     fn wait_until(&mut self, what: &str, predicate: impl Fn(&StatusSnapshot) -> bool) -> String {
         let cluster = self.cluster;
         let status = cluster.wait_until(what, |status| {
-            self.tallies();
+            self.write_counts();
             status.is_ready_and_healthy() && predicate(status)
         });
         status.primary().unwrap().to_owned()
