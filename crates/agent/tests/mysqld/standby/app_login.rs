@@ -11,6 +11,8 @@ use crate::tier::backup::wait_until;
 use crate::tier::source::{Release, Source};
 use crate::tier::{CLUSTER_UID, Cluster};
 
+const CREATE_APP: &str =
+    r#"CREATE USER app IDENTIFIED BY 'East-1' ATTRIBUTE '{"katazuke_app": "current"}'"#;
 const BLOCKS_DEMOTION: &str = "SELECT variable_value LIKE '%Blocked%would lock out%' \
      FROM performance_schema.user_variables_by_thread \
      WHERE variable_name='katazuke_standby' AND variable_value LIKE '%Following%'";
@@ -30,9 +32,7 @@ async fn wait_for_warning(standby: &Cluster, words: Option<&str>) {
 #[tokio::test(flavor = "multi_thread")]
 async fn another_login_postpones_a_demotion_but_no_promotion() {
     let source = Source::start(Release::Default, &["--plugin-load-add=mysql_clone.so"]).await;
-    let account =
-        r#"CREATE USER app IDENTIFIED BY 'East-1' ATTRIBUTE '{"katazuke_app": "current"}'"#;
-    source.run(account).await;
+    source.run(CREATE_APP).await;
     source
         .run(r#"CREATE USER jobs IDENTIFIED BY 'East-2' ATTRIBUTE '{"katazuke_user": "db/jobs"}'"#)
         .await;
@@ -71,4 +71,31 @@ async fn another_login_postpones_a_demotion_but_no_promotion() {
     standby.set_standby(false);
     standby.enable_writes(0, 0).await;
     wait_for_warning(&standby, None).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_preflight_warning_ends_once_the_source_has_the_same_password() {
+    let source = Source::start(Release::Default, &["--plugin-load-add=mysql_clone.so"]).await;
+    source.run(CREATE_APP).await;
+    source
+        .run("CREATE DATABASE shop; GRANT ALL ON shop.* TO app")
+        .await;
+    // A check that tried the wrong password would lock the account, and the warning would stay.
+    source
+        .run("ALTER USER app FAILED_LOGIN_ATTEMPTS 1 PASSWORD_LOCK_TIME 1")
+        .await;
+    let standby = Cluster::start_standby(&source, SeedMethod::Clone).await;
+    let is_warned = |state: &AgentState| {
+        let mut warnings = state.warnings.iter();
+        warnings.any(|it| it.reason == "SourceAppAccountReplaced")
+    };
+    standby.wait_for_state(0, "the warning", is_warned).await;
+    let password = fs::read_to_string(standby.instances[0].path("app/password")).unwrap();
+    let password = password.replace('\\', r"\\").replace('\'', "''");
+    source
+        .run(&format!("ALTER USER app IDENTIFIED BY '{password}'"))
+        .await;
+    standby
+        .wait_for_state(0, "its end", |it| !is_warned(it))
+        .await;
 }

@@ -337,7 +337,7 @@ impl Accounts {
             "The promotion replaces the source's application account",
             self.select(|it| it.has(Property::Application) && (is_changed || !is_own(it))),
             "Its logins then fail, unless the application Secrets of both clusters have the same \
-             user, password and database.",
+             user, password and database. In that case, this warning ends after the copy.",
         ));
     }
 }

@@ -14,8 +14,9 @@ use crate::mysqld::credentials::Credentials;
 use crate::mysqld::my_cnf;
 use crate::options::Options;
 use crate::sql::accounts::AGENT_USER;
+use crate::sql::app_account::AppAccount;
 use crate::sql::catalog::Catalog;
-use crate::sql::session::Session;
+use crate::sql::session::{STATEMENT_TIMEOUT, Session};
 use crate::state::notices::Notices;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
@@ -86,8 +87,8 @@ pub(crate) async fn monitor_source(options: &Options, notices: &Notices, running
     }
 }
 
-/// Tries each application password only until it is rejected, because failed logins can lock an
-/// account.
+/// Failed logins can lock an account. An application password is therefore not tried while the hash
+/// shows that it is wrong, and otherwise only until it is rejected.
 async fn check(
     options: &Options,
     running: &RunningMysqld,
@@ -98,8 +99,11 @@ async fn check(
     let app = Credentials::read(&options.app_dir).ok();
     let mut accepts_app_password = false;
     if let Some(app) = app.as_ref().filter(|it| rejected_app.as_ref() != Some(it)) {
-        accepts_app_password = app.is_accepted(options).await?;
-        *rejected_app = (!accepts_app_password).then(|| app.clone());
+        let account = AppAccount::read(&mut local, &app.user, STATEMENT_TIMEOUT).await?;
+        if account.is_some_and(|it| it.has_password(&app.password) != Some(false)) {
+            accepts_app_password = app.is_accepted(options).await?;
+            *rejected_app = (!accepts_app_password).then(|| app.clone());
+        }
     }
     let privileges = format!("SELECT priv FROM mysql.global_grants WHERE user='{AGENT_USER}'");
     let live = LiveStandby {
