@@ -5,7 +5,7 @@
 
 use api::{
     ClusterWarning, DisruptionStatus, HaRecord, InstanceStatus, MySQLCluster, MySQLClusterStatus,
-    PrimaryChangeStatus, RetainedVolume, TransitionKind, TransitionStep,
+    PrimaryChangeStatus, RetainedVolume, SourcePhase, TransitionKind, TransitionStep,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
@@ -133,12 +133,7 @@ fn format_status(
     match explanation {
         Ok(explanation) => {
             let next = explanation.next.iter().filter(|it| is_action(it));
-            let next = next.map(|it| match it.as_str() {
-                "settled" if are_logins_failing(resource) => {
-                    format!("follow the runbook {}", Runbook::LoginsFailing.name())
-                }
-                action => describe_action(action),
-            });
+            let next = next.map(|it| describe_next(resource, status, it));
             line("next", &or_dash(Some(&next.collect::<Vec<_>>().join("; "))));
         }
         Err(reason) => line(
@@ -156,6 +151,18 @@ fn format_status(
     text.push_str(&format_warnings(&status.warnings));
     text.push_str(&format_retained_pvcs(&status.retained_volumes));
     text
+}
+
+/// An operator that has nothing to do can still leave work to the user.
+fn describe_next(resource: &MySQLCluster, status: &MySQLClusterStatus, action: &str) -> String {
+    let follow = |runbook: Runbook| format!("follow the runbook {}", runbook.name());
+    let phase = status.source.as_ref().map(|it| it.phase);
+    match action.split(' ').next() {
+        Some("settled") if are_logins_failing(resource) => follow(Runbook::LoginsFailing),
+        Some("settled") if !status.warnings.is_empty() => "read the warnings below".to_owned(),
+        Some("wait") if phase == Some(SourcePhase::Diverged) => follow(Runbook::SourceLost),
+        _ => describe_action(action),
+    }
 }
 
 pub(crate) fn format_proxy(namespace: &str, cluster: &str) -> String {
@@ -371,6 +378,29 @@ mod tests {
         let status = resource.status.as_ref().unwrap();
         assert_eq!(headline(&resource, status), "application logins fail");
         assert!(matches!(health_severity(&resource), Severity::Error));
+    }
+
+    #[test]
+    fn the_next_step_includes_what_only_the_user_can_do() {
+        use serde_json::json;
+        let warned = json!({"warnings": [{"reason": "SourceIgnored", "message": "Text."}]});
+        let source = |phase| json!({"source": {"phase": phase}});
+        for (status, action, expected) in [
+            (json!({}), "settled", "nothing to do"),
+            (warned, "settled", "read the warnings below"),
+            (source("Demoted"), "wait Text.", "wait: Text."),
+            (
+                source("Diverged"),
+                "wait Text.",
+                "follow the runbook KatazukeSourceLost",
+            ),
+        ] {
+            let spec = json!({"image": "mysql:9.7", "storage": {"size": "1Gi"}});
+            let resource = json!({"metadata": {}, "spec": spec, "status": status});
+            let resource: MySQLCluster = serde_json::from_value(resource).unwrap();
+            let status = resource.status.as_ref().unwrap();
+            assert_eq!(describe_next(&resource, status, action), expected);
+        }
     }
 
     #[test]

@@ -67,7 +67,7 @@ pub(super) async fn follow_source(pass: &mut Pass<'_>, user: &MySQLUser) -> Resu
     } else if differs {
         let message = format!(
             "The account {} has another password on the source. A promotion would replace it, and \
-             lock out the clients that do not change to Secret {name}. Unless you intend that, \
+             lock out the clients that keep the source's password. Unless you intend that, \
              supply the same password in spec.password.secretKeyRef on both sides.",
             user.spec.name
         );

@@ -77,8 +77,9 @@ pub(super) fn ignored_source_warning(observed: &Observed) -> Option<ClusterWarni
         reason: "SourceIgnored".to_owned(),
         message: format!(
             "The cluster accepts writes and does not replicate from spec.source, because {cause}. \
-             If the source accepts writes too, the two diverge. Remove spec.source or, to make \
-             this cluster a standby, set spec.source.demote to a new ID."
+             If the source accepts writes too, the two diverge. Make sure that the source rejects \
+             writes, and remove spec.source. To make this cluster a standby instead, set \
+             spec.source.demote to a new ID."
         ),
         instances: Vec::new(),
     })
