@@ -54,7 +54,10 @@ pub(crate) fn backed_up_cluster(test: &str, replicas: u32) -> ClusterFixture {
 
 pub(crate) fn back_up(cluster: &ClusterFixture, replicas: u32, store: &Value) {
     apply_credentials(cluster, SECRET_ACCESS_KEY);
-    cluster.apply_spec(&json!({"replicas": replicas, "backup": {"store": store}}));
+    // At night, the default schedule can add a backup in the middle of a test.
+    let hours = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs() / 3600;
+    let backup = json!({"store": store, "schedule": format!("0 {} * * *", (hours + 12) % 24)});
+    cluster.apply_spec(&json!({"replicas": replicas, "backup": backup}));
     cluster.wait_until_healthy();
     cluster.wait_until("a verified backup", |status| {
         [ARCHIVING, BACKED_UP, VERIFIED]

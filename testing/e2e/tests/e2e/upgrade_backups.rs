@@ -92,5 +92,9 @@ fn assert_new_backup_is_verified_from(cluster: &ClusterFixture, old_backup: &Val
         newest = backup::archiver_status(cluster)["catalog"]["backups"][0].clone();
         newest["id"] == status["id"] && newest["verification"].is_object()
     });
-    assert_eq!(newest["verification"]["replayedFrom"], *old_backup);
+    let backups = cluster.kubectl(&["get", "mysqlbackups", "--output=yaml"]);
+    assert_eq!(
+        newest["verification"]["replayedFrom"], *old_backup,
+        "{backups}"
+    );
 }
