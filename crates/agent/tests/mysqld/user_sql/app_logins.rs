@@ -84,6 +84,41 @@ async fn failing_init_connect_is_reported_and_causes_no_account_update() {
     assert_eq!(cluster.query_server(0).await.executed, executed);
 }
 
+/// `option` keeps the agent from logging in as the application.
+async fn lock_and_missing_database_are_reported(option: &str, cause: &str) {
+    let cluster = Cluster::start_writable(1).await;
+    wait_for_success(&cluster).await;
+    let mut session = admin(&cluster, 0).await;
+    run(&mut session, &format!("ALTER USER app {option}")).await;
+    let wait_for = async |words: &str| {
+        let has_words = |it: &AgentState| format!("{:?}", logins(it)).contains(words);
+        let instance = &cluster.instances[0];
+        logins(
+            &instance
+                .wait_for_state_within(REPORT_TIMEOUT, words, has_words)
+                .await,
+        )
+    };
+    run(&mut session, "ALTER USER app ACCOUNT LOCK").await;
+    wait_for_failure(&cluster, &["error 3118", "ACCOUNT UNLOCK"]).await;
+    run(&mut session, "DROP DATABASE shop").await;
+    run(&mut session, "ALTER USER app ACCOUNT UNLOCK").await;
+    wait_for("the database shop does not exist (error 1049)").await;
+    run(&mut session, "CREATE DATABASE shop").await;
+    assert!(matches!(wait_for(cause).await, Logins::Unchecked { .. }));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failures_of_a_sha256_account_are_reported() {
+    let option = r"IDENTIFIED WITH sha256_password BY 'app''s own\\'";
+    lock_and_missing_database_are_reported(option, "can log in only with").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failures_of_an_account_with_an_hourly_limit_are_reported() {
+    lock_and_missing_database_are_reported("WITH MAX_QUERIES_PER_HOUR 9999", "PER_HOUR").await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_without_tls_are_reported_from_the_counters() {
     let cluster = Cluster::start_writable_with(1, &["require_secure_transport=ON"]).await;

@@ -8,13 +8,13 @@ use crate::mysqld::credentials::Credentials;
 
 pub(super) const ER_CON_COUNT_ERROR: u16 = 1040;
 const ER_DBACCESS_DENIED_ERROR: u16 = 1044;
-const ER_BAD_DB_ERROR: u16 = 1049;
+pub(super) const ER_BAD_DB_ERROR: u16 = 1049;
 pub(super) const ER_NEW_ABORTING_CONNECTION: u16 = 1184;
 pub(super) const ER_TOO_MANY_USER_CONNECTIONS: u16 = 1203;
 const ER_USER_LIMIT_REACHED: u16 = 1226;
 const ER_MUST_CHANGE_PASSWORD: u16 = 1820;
 const ER_MUST_CHANGE_PASSWORD_LOGIN: u16 = 1862;
-const ER_ACCOUNT_HAS_BEEN_LOCKED: u16 = 3118;
+pub(super) const ER_ACCOUNT_HAS_BEEN_LOCKED: u16 = 3118;
 const ER_SECURE_TRANSPORT_REQUIRED: u16 = 3159;
 const ER_ACCOUNT_BLOCKED_BY_PASSWORD_LOCK: u16 = 3955;
 

@@ -16,6 +16,7 @@ use crate::error::CommandError;
 use crate::mysqld::credentials::Credentials;
 use crate::operations::is_serving_writes;
 use crate::sql::app_account::AppAccount;
+use crate::sql::quote;
 use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError, first_text};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
@@ -115,6 +116,9 @@ impl<'a> LoginMonitor<'a> {
             .as_ref()
             .and_then(|it| it.old_password_until(settings));
         let mut finding = self.try_login(&app, account).await?;
+        if matches!(finding, Finding::Unchecked(_)) {
+            finding = self.predict_failure(&app).await?.unwrap_or(finding);
+        }
         let mut any_account = Finding::Succeeded;
         // Read after the login, so that its own failure does not count again in the next check.
         match self.counters.read(&mut self.session, &app.user).await? {
@@ -181,6 +185,29 @@ impl<'a> LoginMonitor<'a> {
             Outcome::Unknown(cause) => Ok(Finding::Unchecked(cause)),
             Outcome::Failed { code, error } => self.failure(app, code, &error).await,
         }
+    }
+
+    /// Finds the failures that the catalog shows without a login.
+    async fn predict_failure(&mut self, app: &Credentials) -> Result<Option<Finding>, SqlError> {
+        let query = format!(
+            "SELECT EXISTS(SELECT 1 FROM mysql.user WHERE host='%' AND user={} AND \
+             account_locked='Y') AS is_locked, EXISTS(SELECT 1 FROM information_schema.schemata \
+             WHERE schema_name={}) AS has_database",
+            quote::literal(&app.user),
+            quote::literal(&app.database)
+        );
+        let rows = self.session.query(&query).await?;
+        let (code, cause) = if first_text(&rows, "is_locked").as_deref() == Some("1") {
+            let cause = "the account is locked".to_owned();
+            (finding::ER_ACCOUNT_HAS_BEEN_LOCKED, cause)
+        } else if first_text(&rows, "has_database").as_deref() == Some("0") {
+            let cause = format!("the database {} does not exist", app.database);
+            (finding::ER_BAD_DB_ERROR, cause)
+        } else {
+            return Ok(None);
+        };
+        let error = format!("{cause} (error {code})");
+        self.failure(app, code, &error).await.map(Some)
     }
 
     async fn failure(
