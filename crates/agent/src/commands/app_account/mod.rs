@@ -96,7 +96,13 @@ async fn update(
         let written = write_accounts(context, &statements, &server).await;
         let is_changed = |it: &Credentials| it.user == app.user && it.password != app.password;
         let has_changed = previous.as_ref().is_some_and(is_changed);
-        is_new_password = match account.has_password(&app.password) {
+        let has_password = account.has_password(&app.password);
+        accounts.keeps_plugin = has_password.is_some();
+        // A retained copy of the Secret's password would outlast the next change.
+        if has_password == Some(true) {
+            accounts.discard_password();
+        }
+        is_new_password = match has_password {
             Some(has_password) => written.map(|()| !has_password)?,
             // `ALTER USER` fails if the account's plugin is not loaded. The update below replaces
             // the plugin, and the account monitor asks again for a policy that is still missing.

@@ -57,6 +57,8 @@ pub(super) struct AppAccounts {
     /// Former application users that have not been locked yet.
     pub(super) former: Vec<String>,
     partial_revokes: bool,
+    /// Another plugin would discard the secondary password, and not every client may support it.
+    pub(super) keeps_plugin: bool,
 }
 
 impl AppAccounts {
@@ -91,6 +93,7 @@ impl AppAccounts {
             own,
             former,
             partial_revokes,
+            keeps_plugin: false,
         })
     }
 
@@ -121,7 +124,11 @@ impl AppAccounts {
         let account = quote::account(&app.user, "%");
         let password = quote::literal(&app.password);
         let policy = format!("PASSWORD EXPIRE NEVER {NO_PASSWORD_HISTORY}");
-        let options = format!("IDENTIFIED WITH caching_sha2_password BY {password} {policy}");
+        let options = if self.keeps_plugin {
+            format!("IDENTIFIED BY {password} {policy}")
+        } else {
+            format!("IDENTIFIED WITH caching_sha2_password BY {password} {policy}")
+        };
         let retain = format!(
             "ALTER USER {account} IDENTIFIED BY {password} RETAIN CURRENT PASSWORD {policy}"
         );
@@ -156,8 +163,7 @@ impl AppAccounts {
                 .replace('%', "\\%")
         };
         statements.push(format!("GRANT ALL ON {pattern}.* TO {account}"));
-        // Last, because a retry would find the mark and change the plugin, which discards the
-        // retained password.
+        // Last, so that a retry still finds an inherited account and reports the retained password.
         statements.extend(self.retains_password().then(|| format!("{retain} {mark}")));
         statements
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use mysql_async::prelude::Queryable;
+use mysql_async::{Conn, OptsBuilder, prelude::Queryable};
 use wire::application::Logins;
 use wire::source::SeedMethod;
 use wire::sql_object::{Operation, PATH, Request, Sensitive};
@@ -155,6 +155,40 @@ async fn migrated_account_keeps_its_password(plugin: &str) {
     admin.query_drop(revoke).await.unwrap();
     standby.execute(0, Command::EnsureApp).await;
     run("new", "INSERT INTO shop.t VALUES (2)");
+    run("old", "INSERT INTO shop.t VALUES (3)");
+
+    fs::write(standby.instances[0].path("app/password"), "newer").unwrap();
+    standby.execute(0, Command::EnsureApp).await;
+    run("newer", "INSERT INTO shop.t VALUES (4)");
+    let query = "SELECT plugin FROM mysql.user WHERE user='app'";
+    let current: Option<String> = admin.query_first(query).await.unwrap();
+    assert_eq!(current.as_deref(), Some(plugin));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_migrated_password_that_is_in_the_secret_can_be_revoked() {
+    let source = Source::start(Release::Default, &["--plugin-load-add=mysql_clone.so"]).await;
+    source.run("CREATE USER app IDENTIFIED BY 'same'").await;
+    let mut standby = Cluster::unstarted_standby(&source, &source.config(SeedMethod::Clone)).await;
+    fs::write(standby.instances[0].path("app/password"), "same").unwrap();
+    standby.begin_copy().await;
+    standby.wait_for_copy().await;
+    standby.open_standby().await;
+    standby.set_standby(false);
+    standby.enable_writes(0, 0).await;
+    let instance = &standby.instances[0];
+    standby.execute(0, Command::EnsureApp).await;
+    fs::write(instance.path("app/password"), "next").unwrap();
+    standby.execute(0, Command::EnsureApp).await;
+    let log_in = |password| {
+        let options = OptsBuilder::default()
+            .socket(Some(instance.path("run/mysqld.sock").to_string_lossy()))
+            .user(Some("app"));
+        Conn::new(options.pass(Some(password)))
+    };
+    log_in("next").await.unwrap();
+    let error = log_in("same").await.unwrap_err().to_string();
+    assert!(error.contains("1045"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
