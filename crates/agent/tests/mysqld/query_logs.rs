@@ -95,6 +95,21 @@ async fn tables_are_emptied_on_a_read_only_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_log_is_switched_on_again_after_a_failure() {
+    let cluster = start_on_small_volumes(&[], "log_output=TABLE\ngeneral_log=ON").await;
+    // mysqld opens the file whenever the log is switched on, whatever its destination.
+    let file = data_file(&cluster, &default_log(&cluster).await);
+    fs::remove_file(&file).unwrap();
+    fs::create_dir(&file).unwrap();
+    overfill(&cluster, &["mysql/general_log.CSV"]).await;
+    let has_failed = async || cluster.instances[0].log().contains("general_log=ON");
+    assert!(eventually(WAIT_TIMEOUT, has_failed).await);
+    fs::remove_dir(&file).unwrap();
+    let is_on = async || query_text(&cluster, "SELECT @@general_log").await == "1";
+    assert!(eventually(WAIT_TIMEOUT, is_on).await, "the log stays off");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn writes_resume_on_a_volume_that_a_disabled_log_has_filled() {
     let cluster = start_on_small_volumes(&[], "general_log=ON").await;
     run_as_admin(&cluster, 0, "SET GLOBAL general_log=OFF").await;

@@ -3,6 +3,7 @@
 //! statements' values, so it is not forwarded.
 
 use std::{
+    collections::BTreeSet,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -31,6 +32,8 @@ pub(super) async fn run(agent: &Agent, running: &RunningMysqld) {
     let mut files = Vec::new();
     let mut next_path_query = Instant::now();
     let mut is_reported = false;
+    // This need not be durable: mysqld ends with the agent, and restarts with its configured logs.
+    let mut suspended = BTreeSet::new();
     loop {
         if Instant::now() >= next_path_query {
             match read_paths(options, &mut session).await {
@@ -44,9 +47,17 @@ pub(super) async fn run(agent: &Agent, running: &RunningMysqld) {
         let checked = spawn_blocking(move || check_sizes(&paths, &datadir));
         let (mut results, full_tables) = checked.await.unwrap_or_default();
         for table in full_tables {
-            results.push(empty_table(options, &mut session, table).await);
+            results.push(empty_table(options, &mut session, table, &mut suspended).await);
         }
         let mut delay = SIZE_INTERVAL;
+        for switch in suspended.clone() {
+            if let Err(error) = session.execute(&format!("SET GLOBAL {switch}=ON")).await {
+                tracing::warn!(%error, switch, "failed to switch a query log on again; retrying");
+                delay = RETRY_INTERVAL;
+            } else {
+                suspended.remove(switch);
+            }
+        }
         for result in results {
             match result {
                 // A busy log reaches its limit every few seconds, so only the first time is an Event.
@@ -80,24 +91,24 @@ async fn read_paths(options: &Options, session: &mut Session) -> Result<Vec<Path
 }
 
 /// `TRUNCATE TABLE` fails on a read-only server, so this empties the files while mysqld has them
-/// closed (fact 26). The log is off meanwhile.
-async fn empty_table(options: &Options, session: &mut Session, table: LogTable) -> Outcome {
+/// closed (fact 26). That switches the log off, and the caller must switch `suspended` on again.
+async fn empty_table(
+    options: &Options,
+    session: &mut Session,
+    table: LogTable,
+    suspended: &mut BTreeSet<&'static str>,
+) -> Outcome {
     let LogTable { name, switch } = table;
     let query = format!("SELECT 1 FROM DUAL WHERE @@global.{switch}");
-    let was_on = !session.query(&query).await?.is_empty();
-    let emptied: Outcome = async {
-        session.execute(&format!("SET GLOBAL {switch}=OFF")).await?;
-        let close = format!("FLUSH LOCAL TABLES mysql.{name}");
-        session.execute(&close).await?;
-        let datadir = options.datadir.clone();
-        let message = spawn_blocking(move || table.empty(&datadir)).await??;
-        // A client can have opened the table again in between.
-        session.execute(&close).await?;
-        Ok(message)
+    if !session.query(&query).await?.is_empty() {
+        suspended.insert(switch);
     }
-    .await;
-    if was_on {
-        session.execute(&format!("SET GLOBAL {switch}=ON")).await?;
-    }
-    emptied
+    session.execute(&format!("SET GLOBAL {switch}=OFF")).await?;
+    let close = format!("FLUSH LOCAL TABLES mysql.{name}");
+    session.execute(&close).await?;
+    let datadir = options.datadir.clone();
+    let message = spawn_blocking(move || table.empty(&datadir)).await??;
+    // A client can have opened the table again in between.
+    session.execute(&close).await?;
+    Ok(message)
 }
