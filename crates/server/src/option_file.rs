@@ -11,6 +11,15 @@ use wire::variables::{is_dynamic, is_flag, parse_size};
 pub const TIME_ZONE: &str = "default_time_zone";
 /// Lists `spec.components`. It is not a mysqld option.
 const COMPONENTS: &str = "katazuke_components";
+/// The refused options without which mysqld may not find or read existing data.
+const DATA_OPTIONS: [&str; 6] = [
+    "innodb_data_home_dir",
+    "innodb_log_group_home_dir",
+    "innodb_undo_directory",
+    "innodb_doublewrite_dir",
+    "innodb_directories",
+    "early_plugin_load",
+];
 /// A clone donor fails with a smaller `max_allowed_packet`.
 const PACKET_BYTES_MIN: u64 = 2 << 20;
 
@@ -61,6 +70,15 @@ impl OptionFile {
     pub fn parse(text: &str) -> Self {
         let accepted = screen(text).accepted.into_iter();
         let settings = accepted.map(|(key, value)| Setting::new(key, &value));
+        Self {
+            settings: settings.collect(),
+        }
+    }
+
+    /// Parses only the file locations and the keyring, in any group, as older agents passed them.
+    pub fn parse_data_options(text: &str) -> Self {
+        let all = mycnf::options(text).map(|(key, value)| Setting::new(key, &value));
+        let settings = all.filter(|it| DATA_OPTIONS.contains(&it.name.as_str()));
         Self {
             settings: settings.collect(),
         }

@@ -4,6 +4,9 @@
 //! server would then restart with untested settings. Each Pod therefore keeps the first file with
 //! which mysqld started. The volume keeps a copy too, for a later Pod whose own file fails.
 //! All three files keep their refused lines, which are omitted whenever a file is parsed.
+//!
+//! Older agents omitted nothing, so their data can depend on a refused file location or keyring.
+//! Such lines belong to the data directory, which stores them for as long as it exists.
 
 use std::{
     fs, io,
@@ -20,6 +23,9 @@ use crate::volume::durable;
 /// Ends a last working file whose binary log filter did not reach mysqld. Older agents omit nothing,
 /// and do not write this.
 const FILTER_OMITTED: &str = "\n# The agent omitted the binary log filter.\n";
+
+/// In the data directory. It is missing only if an older agent created that directory.
+pub(crate) const DATA_OPTIONS_FILE: &str = "katazuke-data.cnf";
 
 /// The Pod's copy. It survives a node reboot but not Pod deletion.
 fn pod_copy_path(options: &Options) -> PathBuf {
@@ -72,6 +78,8 @@ pub(crate) struct SelectedConfig {
     pub(crate) last_working: Option<String>,
     /// Set if `text` replaces a file that failed.
     pub(crate) replaces: Option<FailedConfig>,
+    /// The refused lines that mysqld gets, because the data directory may depend on them.
+    pub(crate) data_options: OptionFile,
 }
 
 impl SelectedConfig {
@@ -93,7 +101,11 @@ impl SelectedConfig {
             }
             _ => (preferred, None),
         };
+        let stored = read_optional(&options.datadir.join(DATA_OPTIONS_FILE))?;
+        // The first release has no last working file.
+        let data_options = stored.as_ref().or(last_working.as_ref()).unwrap_or(&text);
         Ok(Self {
+            data_options: OptionFile::parse_data_options(data_options),
             is_mounted: read_mounted(options).ok().flatten().as_ref() == Some(&text),
             text,
             last_working,
@@ -106,6 +118,11 @@ impl SelectedConfig {
     pub(crate) fn record_success(&self, options: &Options) -> io::Result<()> {
         if self.replaces.is_none() && !pod_copy_path(options).is_file() {
             durable::write(&pod_copy_path(options), self.text.as_bytes())?;
+        }
+        // This must precede the replacement of the last working file, from which they came.
+        let stored = options.datadir.join(DATA_OPTIONS_FILE);
+        if !stored.is_file() {
+            durable::write(&stored, self.data_options.render(&[]).as_bytes())?;
         }
         let note = binlog_filter(&self.text).map_or("", |_| FILTER_OMITTED);
         let text = format!("{}{note}", self.text);

@@ -16,6 +16,8 @@ pub(crate) fn install_datadir(
     from: &std::path::Path,
 ) -> Result<(), CommandError> {
     write_new_server_uuid(from).map_err(failed_to("write auto.cnf"))?;
+    fs::write(from.join(my_cnf::DATA_OPTIONS_FILE), "")
+        .map_err(failed_to("record the default file locations"))?;
     durable::sync_tree(from).map_err(failed_to("fsync the new data directory"))?;
     // The image or a user may have created an empty directory there.
     if let Err(error) = fs::remove_dir(&options.datadir)

@@ -3,7 +3,7 @@
 use std::fs;
 
 use mysql_async::prelude::Queryable;
-use wire::{AgentState, Command, MysqldState};
+use wire::{AgentState, Command, MysqldState, VolumeState};
 
 use crate::tier::{Cluster, instance::Instance};
 
@@ -383,6 +383,56 @@ async fn refused_lines_are_omitted_from_every_file_and_named() {
     }).await;
     cluster.boot(0).await;
     assert_omitted(&["ConfigRolledBack", "SettingsOmitted"], "the last working").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_data_of_an_older_agent_keeps_its_file_locations() {
+    let cluster = Cluster::start_writable(1).await;
+    let instance = &cluster.instances[0];
+    let mut client = instance.client().await.unwrap();
+    let create = "CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (1), (2)";
+    client.query_drop(create).await.unwrap();
+    client.ping().await.unwrap();
+    let volume = instance.path("volume");
+    let outside = volume.join("innodb");
+    fs::create_dir(&outside).unwrap();
+    let old = ["data_home_dir", "log_group_home_dir", "undo_directory"]
+        .map(|name| format!("loose-innodb_{name}={}\n", outside.display()))
+        .concat()
+        + "sync_binlog=0";
+    replace_pod(&cluster, &old).await;
+    // The volume as an older agent leaves it.
+    for entry in fs::read_dir(volume.join("data")).unwrap().flatten() {
+        let name = entry.file_name().into_string().unwrap();
+        let moved = ["ibdata", "#innodb_redo", "undo_", "katazuke"];
+        if moved.iter().any(|it| name.starts_with(it)) {
+            fs::rename(entry.path(), outside.join(name)).unwrap();
+        }
+    }
+    fs::write(volume.join("katazuke/last-working.cnf"), &old).unwrap();
+    // The data outlasts the removal of the lines, from the last working file too.
+    for next in ["", "", &old] {
+        cluster.boot(0).await;
+        let values = select(instance, "(SELECT COUNT(*) FROM shop.t), @@sync_binlog");
+        assert_eq!(values.await, "2|1");
+        let message = wait_for_warnings(instance, &["SettingsOmitted"]).await;
+        assert!(
+            message.contains("except innodb_data_home_dir,"),
+            "{message}"
+        );
+        replace_pod(&cluster, next).await;
+    }
+
+    fs::write(volume.join("katazuke/last-working.cnf"), &old).unwrap();
+    let VolumeState::Data { on_disk } = cluster.state(0).await.volume else {
+        panic!("no data");
+    };
+    let (epoch, kept) = (1, on_disk.binlog);
+    cluster.send(0, Command::Discard { epoch, kept }).await;
+    let is_empty = |state: &AgentState| state.volume == VolumeState::Empty && state.job.is_none();
+    cluster.wait_for_state(0, "an empty volume", is_empty).await;
+    cluster.bootstrap().await;
+    assert_eq!(select(instance, "@@innodb_undo_directory").await, "./");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -24,11 +24,20 @@ pub(super) fn message(instance: &str, mounted: &str, selected: &SelectedConfig) 
         sources.push((copy.to_owned(), refused_lines(&selected.text)));
     }
     sources.retain(|(_, lines)| !lines.is_empty());
-    if sources.is_empty() {
+    let kept = &selected.data_options.settings;
+    if sources.is_empty() && kept.is_empty() {
         return None;
     }
+    let kept: Vec<&str> = kept.iter().map(|it| it.name.as_str()).collect();
+    let exception = match kept.join(", ").as_str() {
+        "" => String::new(),
+        names => {
+            format!(", except {names}, which its data may need until you rebuild the instance")
+        }
+    };
     let render = |describe: fn(&RefusedLine) -> String| {
-        let mut text = "mysqld runs without the settings that Katazuke refuses.".to_owned();
+        let mut text =
+            format!("mysqld runs without the settings that Katazuke refuses{exception}.");
         for (source, lines) in &sources {
             let lines: Vec<String> = lines.iter().map(describe).collect();
             // Writing to a String does not fail.
@@ -59,6 +68,7 @@ mod tests {
             is_mounted: true,
             last_working: None,
             replaces: None,
+            data_options: server::option_file::OptionFile::default(),
         };
         let message = message("my-db-0", &text, &selected).unwrap();
         assert!(message.len() <= MESSAGE_BYTES_MAX, "{message}");

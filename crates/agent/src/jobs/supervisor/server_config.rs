@@ -58,7 +58,9 @@ impl ServerConfig {
         let selected = SelectedConfig::select(options)?;
         let started_with = OptionFile::parse(&selected.text);
         let defaults = defaults::derive(options, &started_with);
-        let effective = started_with.effective(&defaults);
+        let mut effective = started_with.effective(&defaults);
+        let kept = &selected.data_options.settings;
+        effective.settings.extend_from_slice(kept);
         fs::write(options.server_cnf_path(), effective.render(&[]))?;
         let values = effective
             .dynamic_values()
