@@ -181,6 +181,14 @@ async fn running_cluster_changes_to_a_named_secret_without_a_restart() {
     let uri = format!("mysql://web:p@shop-primary.{NAMESPACE}.svc:3306/orders");
     assert_eq!(secret_text(&env, "shop-app", "uri"), uri);
     assert_eq!(env.api.get("secrets", NAMESPACE, "sealed"), supplied);
+    // No watch reports these. The resync could copy one of them in time, but not both.
+    for password in ["q", "r"] {
+        let keys = [keys[0], ("password", password), keys[2]];
+        env.api.delete("secrets", "sealed");
+        create_named_secret(&env, "sealed", &keys, &Value::Null);
+        env.advance(SETTLE_TIME).await;
+        assert_eq!(secret_text(&env, "shop-app", "password"), password);
+    }
     assert_eq!(deleted_instances(&env), [] as [String; 0]);
 }
 
