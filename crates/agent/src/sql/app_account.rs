@@ -51,7 +51,7 @@ fn hex(text: &str) -> String {
     digits.concat()
 }
 
-/// All accounts with the Secret's user name, ordered by host.
+/// The accounts with the Secret's user name, ordered by host.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct AppAccounts(pub(crate) Vec<AppAccount>);
 
@@ -68,7 +68,12 @@ impl AppAccounts {
              mysql.user AS u FORCE INDEX (PRIMARY) WHERE host=pattern AND user={}",
             quote::literal(user)
         );
-        let accounts = AppAccount::read(session, &rows, database, bound).await?;
+        let mut accounts = AppAccount::read(session, &rows, database, bound).await?;
+        // Beside a marked account, a locked one for `%` without a mark only serves as a definer.
+        if accounts.iter().any(|it| it.mark.is_some()) {
+            accounts
+                .retain(|it| it.mark.is_some() || it.has_owner || it.host != "%" || !it.is_locked);
+        }
         Ok(Self(accounts))
     }
 

@@ -261,7 +261,7 @@ fn warning_advice(warning: &ClusterWarning) -> Advice {
         | "RelayLogFull"
         | "VolumeFilling" => (Level::Warning, Runbook::DiskFilling),
         "SourceIgnored" => (Level::Warning, Runbook::SourceIgnored),
-        "AppAccountRenamed" | "AppAccountShadowed" | "LoginsRefused" => {
+        "AppAccountRenamed" | "AppAccountShadowed" | "AppDefinerMissing" | "LoginsRefused" => {
             (Level::Warning, Runbook::LoginsFailing)
         }
         "ConnectionsExhausted" => (Level::Warning, Runbook::ConnectionsExhausted),

@@ -150,11 +150,16 @@ async fn update(
             has_grace_period: settings.is_some_and(|it| it.grace_period_seconds > 0),
         }
     };
-    if let Some(replaced) = history.replaced_password(&app) {
+    let is_revoked = |it: &&Credentials| it.user != app.user || it.password != app.password;
+    if let Some(old) = history.previous.as_ref().filter(is_revoked) {
         // The Secret's clients may be using these accounts, so the change must apply to them.
-        let accounts = read_accounts(context, &app).await?;
-        let unmanaged = accounts.0.iter().filter(|it| !it.is_managed());
-        let in_use = unmanaged.filter(|it| it.has_password(replaced) == Some(true));
+        let session = &mut context.session;
+        let accounts = AppAccounts::read(session, &old.user, "", STATEMENT_TIMEOUT).await?;
+        let unmarked = accounts
+            .0
+            .iter()
+            .filter(|it| it.mark.is_none() && !it.is_declared());
+        let in_use = unmarked.filter(|it| it.has_password(&old.password) == Some(true));
         let marks: Vec<_> = in_use.map(statements::mark).collect();
         write_accounts(context, &marks, &server).await?;
     }

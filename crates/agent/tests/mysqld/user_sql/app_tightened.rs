@@ -87,6 +87,58 @@ async fn second_account_of_the_user_follows_the_secret_only_if_it_had_its_passwo
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn new_user_in_the_secret_locks_every_account_that_had_its_password() {
+    let cluster = Cluster::start_writable(1).await;
+    let mut session = admin(&cluster, 0).await;
+    change_password(&cluster, SECOND).await;
+    let create = format!(
+        "CREATE USER app@'127.%' IDENTIFIED BY '{SECOND}', app@'10.%' IDENTIFIED BY '{THIRD}'"
+    );
+    run(&mut session, &create).await;
+    std::fs::write(cluster.instances[0].path("app/user"), "web").unwrap();
+    update_on_request(&cluster, 0).await;
+    let unlocked = "SELECT host FROM mysql.user WHERE user='app' AND account_locked='N'";
+    let unlocked: Vec<String> = session.query(unlocked).await.unwrap();
+    assert_eq!(unlocked, ["10.%"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn objects_that_lost_their_definer_are_reported_and_the_advice_works() {
+    let cluster = Cluster::start_writable(1).await;
+    let instance = &cluster.instances[0];
+    let objects = "USE shop; CREATE TABLE a (n INT PRIMARY KEY); CREATE VIEW v AS SELECT n FROM a; \
+         CREATE SQL SECURITY INVOKER VIEW unaffected AS SELECT 1; \
+         CREATE TRIGGER g BEFORE INSERT ON a FOR EACH ROW SET NEW.n = NEW.n + 1; \
+         CREATE PROCEDURE p() DELETE FROM a; \
+         CREATE EVENT e ON SCHEDULE EVERY 1 SECOND DISABLE DO INSERT IGNORE INTO a VALUES (6)";
+    run(&mut instance.client().await.unwrap(), objects).await;
+    let mut session = admin(&cluster, 0).await;
+    let tighten = "ALTER DEFINER=app EVENT shop.e ENABLE; RENAME USER app TO app@'127.%'";
+    run(&mut session, tighten).await;
+    let error = session.query_drop("CALL shop.p()").await.unwrap_err();
+    assert_eq!(error_code(&error), 1449);
+    let warning = wait_for_warning(&cluster, 0, "AppDefinerMissing").await;
+    let (advice, objects) = warning.split_once("; The objects are: ").unwrap();
+    assert_eq!(
+        objects,
+        "view shop.v, trigger shop.g, routine shop.p, event shop.e"
+    );
+
+    run(&mut session, advice.split_once("run: ").unwrap().1).await;
+    run(&mut session, "CALL shop.p()").await;
+    wait_for_rows(&mut session, "SELECT n FROM shop.v", &["7"]).await;
+    let is_clear = |it: &AgentState| it.warnings.iter().all(|it| !it.reason.starts_with("App"));
+    cluster.wait_for_state(0, "no warning", is_clear).await;
+    // The definer gets neither the Secret's password nor privileges of its own.
+    run(&mut session, "REVOKE DELETE ON shop.* FROM app@'127.%'").await;
+    change_password(&cluster, SECOND).await;
+    assert_eq!(accepted(&cluster).await, [SECOND]);
+    let error = session.query_drop("CALL shop.p()").await.unwrap_err();
+    assert_eq!(error_code(&error), 1142);
+    wait_for_success(&cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn account_with_a_new_user_name_is_reported_and_not_locked() {
     let cluster = Cluster::start_writable(1).await;
     let instance = &cluster.instances[0];

@@ -3,6 +3,7 @@
 //! depends on the result.
 
 mod counters;
+mod definers;
 mod finding;
 mod trial;
 
@@ -27,6 +28,7 @@ use crate::state::running::RunningMysqld;
 use crate::util::schedule::sleep_aligned;
 use crate::util::{lock, now_seconds};
 use counters::{ErrorCounters, Refusal};
+use definers::MissingDefiners;
 use finding::{Finding, StableFinding};
 use trial::Trials;
 
@@ -34,11 +36,13 @@ const LOGIN_INTERVAL: Duration = Duration::from_secs(10);
 const REFUSED_WARNING: &str = "LoginsRefused";
 const RENAMED_WARNING: &str = "AppAccountRenamed";
 const SHADOWED_WARNING: &str = "AppAccountShadowed";
+const DEFINER_WARNING: &str = "AppDefinerMissing";
+const ACCOUNT_WARNINGS: [&str; 3] = [RENAMED_WARNING, SHADOWED_WARNING, DEFINER_WARNING];
 
 pub(super) async fn run(agent: &Agent, running: &RunningMysqld) {
     loop {
         publish(agent, State::default());
-        for reason in [REFUSED_WARNING, RENAMED_WARNING, SHADOWED_WARNING] {
+        for reason in ACCOUNT_WARNINGS.into_iter().chain([REFUSED_WARNING]) {
             agent.notices.set_warning(reason, None);
         }
         while !is_serving_writes(&agent.published, running) {
@@ -59,6 +63,7 @@ struct LoginMonitor<'a> {
     session: Session,
     trials: Trials,
     counters: ErrorCounters,
+    definers: MissingDefiners,
     application: StableFinding,
     /// Refusals that may belong to any account.
     any_account: StableFinding,
@@ -73,6 +78,7 @@ impl<'a> LoginMonitor<'a> {
             session: Session::lazy(running.login.clone()),
             trials: Trials::default(),
             counters: ErrorCounters::default(),
+            definers: MissingDefiners::default(),
             application: StableFinding::default(),
             any_account: StableFinding::default(),
             old_password_until_seconds: None,
@@ -115,8 +121,9 @@ impl<'a> LoginMonitor<'a> {
         let mut finding = if let Some(app) = &app {
             self.check_accounts(app).await?
         } else {
-            self.agent.notices.set_warning(RENAMED_WARNING, None);
-            self.agent.notices.set_warning(SHADOWED_WARNING, None);
+            for reason in ACCOUNT_WARNINGS {
+                self.agent.notices.set_warning(reason, None);
+            }
             self.finish_grace_periods().await?;
             Finding::Unchecked("spec.appAccount.enabled is false".to_owned())
         };
@@ -167,6 +174,12 @@ impl<'a> LoginMonitor<'a> {
         let ends = accounts.managed().map(|it| it.old_password_until(settings));
         self.old_password_until_seconds = ends.flatten().max();
         self.warn_of_unmanaged_accounts(app, &accounts).await?;
+        if let Some(account) = accounts.managed().next() {
+            match self.definers.warning(&mut self.session, account).await {
+                Ok(warning) => self.agent.notices.set_warning(DEFINER_WARNING, warning),
+                Err(error) => tracing::warn!(%error, "failed to check the application's definers"),
+            }
+        }
         let finding = self.try_login(app, &accounts).await?;
         if matches!(finding, Finding::Unchecked(_)) {
             let failure = self.predict_failure(app, &accounts).await?;
@@ -193,7 +206,9 @@ impl<'a> LoginMonitor<'a> {
             )
         });
         self.agent.notices.set_warning(RENAMED_WARNING, renamed);
-        let shadowing = AppAccount::names(accounts.with_own_password(&app.password));
+        // The advice would lock out the clients of a MySQLUser, whose conflict has its own report.
+        let shadowing = accounts.with_own_password(&app.password);
+        let shadowing = AppAccount::names(shadowing.filter(|it| !it.is_declared()));
         let shadowing = shadowing.map(|names| {
             format!(
                 "The account {names} has the application's user name, but not the password of its \

@@ -437,6 +437,9 @@ async fn adopted_application_account_stays_with_its_resource() {
     cluster.send(0, Command::EnsureApp).await;
     login(instance, "app", "declared").await.unwrap();
     wait_for_failure(&cluster, &["'app'@'%' belongs to a MySQLUser"]).await;
+    let state = cluster.wait_for_state(0, "any state", |_| true).await;
+    let warnings = format!("{:?}", state.warnings);
+    assert!(!warnings.contains("AppAccountShadowed"), "{warnings}");
 
     std::fs::write(instance.path("app/user"), "web").unwrap();
     cluster.execute(0, Command::EnsureApp).await;
