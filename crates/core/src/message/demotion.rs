@@ -34,6 +34,7 @@ impl Render for DemotionReason {
                  spec.source.promote: WhenDemoted there. If it is set, that cluster's status.why \
                  names what is missing."
             ),
+            Self::FilteredWrites => format!("{POSTPONED} The other cluster may lack filtered rows."),
             Self::ClosedUntilAnswer(cause) => format!(
                 "{} accepts no writes until the cluster in spec.source answers, because that \
                  cluster may have been promoted.{} WARNING: If it was, opening this cluster leaves \

@@ -50,6 +50,8 @@ pub enum DemotionReason {
     PeerComparing,
     PeerIncomplete,
     PeerWillNotPromote,
+    /// The peer may lack rows that a binary log filter has kept from it.
+    FilteredWrites,
     /// A primary that is not open has not heard from the peer, for this reason if one is known.
     ClosedUntilAnswer(Option<String>),
     ClosedForWritablePeer,

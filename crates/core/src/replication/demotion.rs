@@ -7,6 +7,7 @@ use crate::observed::{
 };
 use crate::reason::DemotionReason;
 use crate::record::{Demotion, Record, TransitionType};
+use crate::replication::binlog_filter::first_with_filtered_writes;
 use crate::replication::cancellation;
 
 /// Every command carries them. The data has the older ones.
@@ -96,6 +97,10 @@ pub(crate) fn obstacle(observed: &Observed) -> Option<DemotionReason> {
     let Some(check) = peer_check(observed) else {
         return Some(DemotionReason::Checking);
     };
+    // Beside a writable peer, waiting would only keep two writers.
+    if first_with_filtered_writes(observed).is_some() && check.role != Some(PeerRole::Writable) {
+        return Some(DemotionReason::FilteredWrites);
+    }
     let unready = match &check.verdict {
         PeerVerdict::Ready => None,
         PeerVerdict::Comparing => {
