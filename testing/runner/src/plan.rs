@@ -347,7 +347,7 @@ fn installation_steps() -> Vec<Step> {
 }
 
 /// One step per release, because each needs a new local cluster.
-fn upgrade_steps() -> [Step; 5] {
+fn upgrade_steps() -> [Step; 6] {
     [
         step("from 791a27b", 60, e2e(&["upgrade::"], 1)),
         step(
@@ -370,6 +370,7 @@ fn upgrade_steps() -> [Step; 5] {
             60,
             e2e(&["upgrade_backups::from_8d289919"], 1),
         ),
+        step("old agents", 60, e2e(&["upgrade_agents::"], 1)),
     ]
 }
 
@@ -450,7 +451,8 @@ mod tests {
                 "from 731683b0",
                 "from 6e7e8822",
                 "from 5ee08102",
-                "from 8d289919"
+                "from 8d289919",
+                "old agents"
             ]
         );
     }

@@ -55,5 +55,6 @@ mod storage;
 mod top;
 mod tutorial;
 mod upgrade;
+mod upgrade_agents;
 mod upgrade_backups;
 mod users;

@@ -13,7 +13,7 @@ const PAUSE: &str = "DO SLEEP(0.15)";
 
 /// Calls `move_to(from, to, number)` for alternating directions. Checks that the writer changed once
 /// for each call, and that every instance has every acknowledged row.
-pub(super) fn write_during_moves(
+pub(crate) fn write_during_moves(
     sides: [&ClusterFixture; 2],
     moves: usize,
     mut move_to: impl FnMut(&ClusterFixture, &ClusterFixture, usize),

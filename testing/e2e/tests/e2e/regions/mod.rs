@@ -12,7 +12,7 @@ use testbed::workload::AppCredentials;
 use crate::backup;
 use crate::guarded::webhook::Webhook;
 use crate::standby::{cluster_as_source, create_account, wait_for_phase};
-use client::write_during_moves;
+pub(crate) use client::write_during_moves;
 
 const ROWS: &str = "SELECT name FROM app.writes ORDER BY id";
 /// Unlike a table lock, it does not block the comparison. It ends with its client.
@@ -20,7 +20,7 @@ const LONG_STATEMENT: &str = "SELECT 'locked'; REPLACE INTO held SELECT SLEEP(50
 const PASSWORD: &str = "Same-in-both-regions-1";
 
 /// Returns a writable cluster and its standby.
-fn create_pair(test: &str, spec: &Value) -> [ClusterFixture; 2] {
+pub(crate) fn create_pair(test: &str, spec: &Value) -> [ClusterFixture; 2] {
     let [a, b] = ["a", "b"].map(|side| {
         let cluster = ClusterFixture::namespace_only(&format!("{test}-{side}"));
         let password = format!("--from-literal=password={PASSWORD}");
@@ -62,7 +62,7 @@ fn run_move(from: &ClusterFixture, to: &ClusterFixture, flags: &str) -> String {
     output
 }
 
-fn assert_moves(from: &ClusterFixture, to: &ClusterFixture, flags: &str) {
+pub(crate) fn assert_moves(from: &ClusterFixture, to: &ClusterFixture, flags: &str) {
     assert!(!run_move(from, to, flags).contains("exit code"));
 }
 
@@ -88,7 +88,7 @@ fn promote(cluster: &ClusterFixture, policy: &str) {
     patch_source(cluster, &source);
 }
 
-fn set_flag(cluster: &ClusterFixture, field: &str, value: bool) {
+pub(crate) fn set_flag(cluster: &ClusterFixture, field: &str, value: bool) {
     let patch = json!({"spec": {field: value}});
     test_bed().patch_cluster(&cluster.name, patch).unwrap();
 }
