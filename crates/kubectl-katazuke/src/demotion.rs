@@ -19,6 +19,11 @@ pub(crate) fn awaits_peer(cluster: &MySQLCluster) -> bool {
     demotions(cluster).is_some_and(|it| it.awaits_peer)
 }
 
+/// Whether the source is known to be a MySQLCluster.
+pub(crate) fn has_peer(cluster: &MySQLCluster) -> bool {
+    demotions(cluster).is_some_and(|it| it.has_peer)
+}
+
 pub(crate) fn last_demotion(cluster: &MySQLCluster) -> Option<&String> {
     demotions(cluster)?.ids.last()
 }

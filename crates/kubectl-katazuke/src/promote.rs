@@ -11,7 +11,7 @@ use tokio::io::AsyncWrite;
 use crate::PluginError;
 use crate::backend::Backend;
 use crate::command::Invocation;
-use crate::demotion::{awaits_peer, last_demotion, pending_demotion, pending_promotion};
+use crate::demotion::{awaits_peer, has_peer, last_demotion, pending_demotion, pending_promotion};
 use crate::exit::ExitStatus;
 use crate::progress::{Progress, follow_with, print_progress};
 use crate::status::find_condition;
@@ -282,6 +282,14 @@ fn reason_to_withdraw(resource: &MySQLCluster, options: &str) -> Option<String> 
 
 fn progress(resource: &MySQLCluster, options: &str) -> Progress {
     match (phase(resource), &resource.spec.source) {
+        (Some(SourcePhase::Promoted), Some(_)) if has_peer(resource) => {
+            Progress::Succeeded(format!(
+                "{} is promoted and accepts writes. Set spec.source.demote on the other cluster, so \
+                 that it returns as a standby. Keep spec.source here, with promote: WhenDemoted, to \
+                 be alerted if both accept writes.",
+                resource.name_any()
+            ))
+        }
         (Some(SourcePhase::Promoted), _) | (_, None) => Progress::Succeeded(format!(
             "{} is promoted and accepts writes. Keep its former source read-only, and remove \
              spec.source from the manifest.",

@@ -66,8 +66,8 @@ impl Render for DemotionReason {
                  (docs/guide/regions.md). If they are meant to be independent, remove spec.source."
                 .to_owned(),
             Self::AwaitsPeer => "The cluster is demoted and read-only until it can follow a \
-                 writable source. Promote the cluster in spec.source, or cancel the move \
-                 (docs/guide/regions.md)."
+                 writable source. If the cluster in spec.source does not take over within seconds, \
+                 promote it or cancel the move (docs/guide/regions.md)."
                 .to_owned(),
             Self::PeerLacks(gtids) => format!(
                 "The demoted cluster stays read-only without replication, because its source lacks \
@@ -77,14 +77,15 @@ impl Render for DemotionReason {
             ),
             Self::NotNamed(id) => format!(
                 "The promotion is ignored, because the request may be older than the last demotion. \
-                 Remove spec.source.promote or, if you do want the promotion, set \
+                 Remove spec.source.promote or, to take the writes back, set \
                  spec.source.promoteAfter to {id}."
             ),
             Self::CancelledOnSource => "The standby does not take over, because its source has \
                  cancelled the demotion. Remove spec.source.promote, or start a new move."
                 .to_owned(),
             Self::AwaitedOnSource => "The promotion is waiting for the demotion of the source. Set \
-                 spec.source.demote on that MySQLCluster."
+                 spec.source.demote on that MySQLCluster. If it is set, that cluster's status.why \
+                 names what is missing."
                 .to_owned(),
         }
     }

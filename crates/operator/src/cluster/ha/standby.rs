@@ -79,12 +79,18 @@ pub(super) fn ignored_source_warning(observed: &Observed) -> Option<ClusterWarni
     };
     let is_ignored =
         demotion::is_source_ignored(observed) || (was_forced && !is_promoting(observed));
+    // Without spec.source, the cluster would not notice a second writer (sb-7).
+    let action = if record.demotion.has_peer {
+        "set spec.source.promote: WhenDemoted, without demote"
+    } else {
+        "remove spec.source"
+    };
     is_ignored.then(|| ClusterWarning {
         reason: "SourceIgnored".to_owned(),
         message: format!(
             "The cluster accepts writes and does not replicate from spec.source, because {cause}. \
              If the source accepts writes too, the two diverge. Make sure that the source rejects \
-             writes, and remove spec.source. To make this cluster a standby instead, set \
+             writes, and {action}. To make this cluster a standby instead, set \
              spec.source.demote to a new ID."
         ),
         instances: Vec::new(),

@@ -54,7 +54,10 @@ fn a_region_that_returns_with_a_demotion_never_opens() {
     let (original, client) = (volumes(a), a.service_client("primary"));
     set_flag(a, "offline", true);
     a.poll_until("the Pods to be deleted", || a.pods().is_empty());
-    b.run_plugin("promote --force --yes");
+    let advice = b.run_plugin("promote --force --yes");
+    assert!(advice.contains("Set spec.source.demote"), "{advice}");
+    b.wait_for_warning(&["SourceIgnored", "promote: WhenDemoted"]);
+    promote(b, "WhenDemoted");
     b.app_sql(&insert("b"));
 
     let is_done = AtomicBool::new(false);
