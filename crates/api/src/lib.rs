@@ -67,7 +67,6 @@ pub use ha::{
     SemiSyncReplicaRecord, TransitionKind, TransitionRecord, TransitionStep, VolumeRecord,
 };
 pub use maintenance::{MaintenanceStatus, MaintenanceWindow, MaintenanceWork};
-pub use mycnf::rules::{MANAGED_SETTINGS, REMOVED_SETTINGS, setting_stem};
 pub use network::{IpFamilyPolicy, ServiceTemplate, ServiceType, TlsSpec, TrafficPolicy};
 pub use pod_template::{EMBEDDED_POD_FIELDS, PodTemplate};
 pub use proxy::ProxySpec;
@@ -90,6 +89,7 @@ pub use status::{
     PrimaryChangeStatus, RetainedVolume, Role, RollbackArchiveStatus, RollbackArchiveSummary,
     UnreproducibleStatement, has_negative_polarity,
 };
+pub use syntax::mycnf::rules::{MANAGED_SETTINGS, REMOVED_SETTINGS, setting_stem};
 pub use user::{GrantSpec, MySQLUser, MySQLUserSpec, PasswordSpec};
 
 /// The API group.

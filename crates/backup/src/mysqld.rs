@@ -19,11 +19,12 @@ use nix::{
 use server::{
     error_log::Errors, option_file::OptionFile, session::SESSION_SETTINGS, temporary, time_zones,
 };
+use syntax::{quote, system_databases::SYSTEM_DATABASES_SQL};
 use tokio::{
     process::{Child, Command},
     time::sleep,
 };
-use wire::{layout, quote, system_databases::SYSTEM_DATABASES_SQL};
+use wire::layout;
 
 use crate::{
     BackupError,

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wire::quote;
+use syntax::quote;
 
 use crate::objects::{self, Aspect, Objects};
 use crate::report::{Difference, Findings, Lockout, printable};

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::UNIX_EPOCH};
 
-use wire::quote;
+use syntax::quote;
 
 use crate::accounts::global_privileges;
 use crate::names::{Batch, TableName};

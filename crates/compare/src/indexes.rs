@@ -59,7 +59,7 @@ async fn read(server: &mut Server, table: &TableName) -> Result<Option<Indexes>,
 
 /// MySQL prints one index per line. Returns `None` if a name could pass for such a line.
 fn parse(definition: &str) -> Option<Indexes> {
-    let tokens = dump::tokenize(definition.as_bytes(), "");
+    let tokens = syntax::sql::tokenize(definition.as_bytes(), "");
     if tokens.iter().any(|it| it.contains(&b'\n')) {
         return None;
     }
@@ -67,7 +67,7 @@ fn parse(definition: &str) -> Option<Indexes> {
     lines
         .filter(|it| it.starts_with("KEY "))
         .map(|line| {
-            let name = *dump::tokenize(line.as_bytes(), "").get(1)?;
+            let name = *syntax::sql::tokenize(line.as_bytes(), "").get(1)?;
             Some((String::from_utf8_lossy(name).into_owned(), line.to_owned()))
         })
         .collect()

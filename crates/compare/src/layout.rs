@@ -3,7 +3,7 @@
 use std::{cmp::Ordering, collections::BTreeMap};
 
 use serde::{Deserialize, Serialize};
-use wire::quote;
+use syntax::quote;
 
 use crate::names::{Batch, TableName};
 use crate::server::{Error, Row, Server};

@@ -24,7 +24,7 @@ mod tables;
 use std::collections::{BTreeSet, VecDeque};
 
 use gtid::Uuid;
-use wire::quote;
+use syntax::quote;
 
 pub use checkpoint::Checkpoint;
 pub use indexes::IndexDifference;

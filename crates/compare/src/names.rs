@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use wire::quote;
+use syntax::quote;
 
 use crate::server::{Error, Row, Server};
 use crate::servers::Servers;

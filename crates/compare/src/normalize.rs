@@ -21,7 +21,7 @@ const GROUPING_OPERATORS: [&str; 11] = ["or", "xor", "+", "-", "*", "/", "%", "D
 
 /// Splits SQL text into tokens, without comments.
 fn tokenize(text: &[u8], sql_mode: &str) -> Vec<String> {
-    dump::tokenize(text, sql_mode)
+    syntax::sql::tokenize(text, sql_mode)
         .into_iter()
         .map(|it| it.escape_ascii().to_string())
         .collect()

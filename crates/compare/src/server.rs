@@ -4,8 +4,8 @@ use std::{fmt, time::Duration};
 
 use gtid::{GtidSet, Uuid};
 use mysql_async::{Conn, Opts, Value, prelude::Queryable};
+use syntax::quote;
 use tokio::time::{Instant, timeout};
-use wire::quote;
 
 /// Bounds how long a statement holds a metadata lock and a read view.
 pub(crate) const STATEMENT_SECONDS_MAX: u64 = 60;

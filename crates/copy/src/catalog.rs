@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use mysql_async::Row;
-use wire::{quote, system_databases::SYSTEM_DATABASES_SQL};
+use syntax::{quote, system_databases::SYSTEM_DATABASES_SQL};
 
 use crate::changes::digest;
 use crate::connection::{Connection, Error, bytes, texts};

@@ -128,7 +128,7 @@ impl<'a> LogicalCopy<'a> {
         (options.report)(Progress::Step("creating triggers and statistics"));
         schema::finish(target, &self.catalog).await?;
         target.run("ALTER INSTANCE ENABLE INNODB REDO_LOG").await?;
-        let purged = format!("SET GLOBAL gtid_purged={}", wire::quote::literal(&gtids));
+        let purged = format!("SET GLOBAL gtid_purged={}", syntax::quote::literal(&gtids));
         target.run(purged).await?;
         Ok(broken_views)
     }

@@ -30,7 +30,7 @@ pub(crate) async fn create(
         }
     }
     for [kind, name] in &catalog.system_routines {
-        let name = format!("mysql.{}", wire::quote::identifier(name));
+        let name = format!("mysql.{}", syntax::quote::identifier(name));
         target
             .run_for(&name, placeholder_routine(kind, &name))
             .await?;
@@ -88,7 +88,12 @@ async fn create_program(
         .ok()
         .map(|index| &databases[index])
         .filter(|it| !then.is_empty() && it.collation != *then);
-    let alter = |to: &str| format!("ALTER DATABASE {name} COLLATE {}", wire::quote::literal(to));
+    let alter = |to: &str| {
+        format!(
+            "ALTER DATABASE {name} COLLATE {}",
+            syntax::quote::literal(to)
+        )
+    };
     if now.is_some() {
         target.run(alter(then)).await?;
     }

@@ -1,6 +1,6 @@
 //! Estimates the sizes of tables. `information_schema.tables` would open each table for that.
 
-use wire::quote;
+use syntax::quote;
 
 /// Lists the tables with persistent statistics: the database, the name, the bytes with and without
 /// secondary indexes, and the rows. A partition is named `table#p#partition`.

@@ -92,7 +92,7 @@ impl Column {
             _ if self.encoding == Encoding::Number => Some(text.into()),
             "char" | "varchar" => Some(format!("_{} X'{}'", self.character_set, hex())),
             "binary" | "varbinary" => Some(format!("X'{}'", hex())),
-            "date" | "datetime" | "timestamp" => Some(wire::quote::literal(&text)),
+            "date" | "datetime" | "timestamp" => Some(syntax::quote::literal(&text)),
             _ => None,
         }
     }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::sql::Sql;
+use syntax::sql::Sql;
 
 /// The user variables that only headers set and only footers read. Tools also use `@OLD_SQL_MODE`
 /// around triggers, and `mariadb-dump --no-create-info` does not restore `@OLD_UNIQUE_CHECKS`.

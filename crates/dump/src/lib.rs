@@ -12,7 +12,6 @@ mod completeness;
 mod reader;
 mod report;
 mod script;
-mod sql;
 mod table;
 mod target;
 mod trial;
@@ -21,7 +20,6 @@ use std::io::{self, BufRead};
 
 pub use completeness::Completeness;
 pub use report::Report;
-pub use sql::{tokenize, tokenize_without_rows};
 pub use target::{ExistingTables, Target};
 
 use adapt::Adapter;

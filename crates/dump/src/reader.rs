@@ -3,7 +3,7 @@
 use std::io::{self, BufRead, Read};
 
 use crate::completeness::Structure;
-use crate::sql::{Backslash, starts_line_comment};
+use syntax::sql::{Backslash, starts_line_comment};
 
 /// The highest possible `max_allowed_packet`.
 const STATEMENT_BYTES_MAX: usize = 1 << 30;

@@ -22,7 +22,7 @@ pub(crate) struct Script<'a, R> {
 
 impl<'a, R: BufRead> Script<'a, R> {
     pub(crate) fn new(target: &'a Target, dump: R) -> Self {
-        let database = wire::quote::identifier(&target.default_database());
+        let database = syntax::quote::identifier(&target.default_database());
         // Before 8.4, a foreign key could refer to any index.
         let prologue = format!(
             "SET restrict_fk_on_non_standard_key = 0; \

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::sql::Sql;
+use syntax::sql::Sql;
 
 /// Engines whose rows are in the dump. Others, such as FEDERATED, store no rows of their own.
 const CONVERTIBLE_ENGINES: &str = "MyISAM|ARCHIVE|CSV|MEMORY";

@@ -315,7 +315,7 @@ pub struct BackupSearchArgs {
     #[command(flatten)]
     pub store: crate::backup::StoreArgs,
     #[command(flatten)]
-    pub filter: log_search::Filter,
+    pub filter: recovery::search::Filter,
 }
 
 /// Arguments of `backup create`.

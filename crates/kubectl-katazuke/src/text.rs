@@ -1,6 +1,6 @@
 //! Formatting of situations, tables, sizes and colors.
 
-pub(crate) use wire::format_size;
+pub(crate) use syntax::size::format_size;
 
 use std::ffi::OsStr;
 

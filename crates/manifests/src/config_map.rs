@@ -8,6 +8,7 @@ use crate::validate::ValidatedCluster;
 use crate::{names, owner};
 use k8s_openapi::api::core::v1::ConfigMap;
 use std::collections::BTreeMap;
+use syntax::mycnf;
 use wire::backup::{ARCHIVER_FILE, RESTORE_FILE};
 use wire::layout;
 

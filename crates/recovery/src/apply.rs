@@ -2,7 +2,7 @@
 
 use std::io;
 
-use wire::quote;
+use syntax::quote;
 
 use crate::export::in_batches;
 use crate::later::Position;

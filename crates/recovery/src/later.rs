@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, io};
 
 use gtid::GtidSet;
 use serde::{Deserialize, Serialize};
-use wire::quote;
+use syntax::quote;
 
 use crate::export::in_batches;
 use crate::{BATCH_ROWS_MAX, Damage, Primary, Recovery, Scope, Table, Watch, join};

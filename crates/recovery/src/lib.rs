@@ -1,4 +1,5 @@
-//! The primary's side of `kubectl katazuke recover`.
+//! What the plugin and `backup` share: the filters of [`search`], and the primary's side of
+//! `kubectl katazuke recover`.
 //!
 //! A Job (`backup::recover`) produces an [`Export`]. [`Recovery::load`] copies it into a new database,
 //! and [`Recovery::apply`] puts the rows back. All progress is in that database and replicates with
@@ -12,6 +13,7 @@ mod keys;
 mod later;
 mod load;
 mod report;
+pub mod search;
 mod table;
 
 use std::io;
@@ -21,8 +23,8 @@ pub use keys::{KeyType, LoggedKey, Scope, Watch};
 pub use later::{Archive, Logged, Request};
 pub use report::{IS_OVERWRITTEN, Report, TableReport};
 use server::session::SESSION_SETTINGS;
+use syntax::quote;
 pub use table::{Column, ForeignKey, Name, Table};
-use wire::quote;
 
 /// The arguments of the `mysql` client that runs the scripts.
 pub const CLIENT_ARGUMENTS: [&str; 6] = [

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, io};
 
-use wire::quote;
+use syntax::quote;
 
 use crate::export::in_batches;
 use crate::{Damage, Export, FORMAT, Part, Primary, Recovery, Table, join, prepared};

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use wire::quote;
+use syntax::quote;
 
 use crate::{LoggedKey, Scope, Watch, join};
 

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mycnf::option_name;
-pub use mycnf::rules::RefusedLine;
-use mycnf::rules::{screen, setting_stem};
+use syntax::mycnf;
+use syntax::mycnf::option_name;
+pub use syntax::mycnf::rules::RefusedLine;
+use syntax::mycnf::rules::{screen, setting_stem};
 use wire::variables::{is_dynamic, is_flag, parse_size};
 
 /// Set after startup, because mysqld exits if the zone is not in its tables yet.

@@ -2,7 +2,7 @@
 //! loads a dump, replays binary logs or verifies a backup. It inherits every setting that
 //! [`OVERRIDES`] does not name.
 
-use wire::quote;
+use syntax::quote;
 
 use crate::forced;
 use crate::option_file::{OptionFile, Setting, TIME_ZONE};
@@ -128,7 +128,7 @@ mod tests {
              default_time_zone = Asia/Tokyo\nloose_katazuke_components = component_a,component_b",
         );
         let text = render(&instance);
-        let settings = mycnf::options(&text).map(|(key, value)| Setting::new(key, &value));
+        let settings = syntax::mycnf::options(&text).map(|(key, value)| Setting::new(key, &value));
         let file = OptionFile {
             settings: settings.collect(),
         };

@@ -24,15 +24,12 @@ mod notice;
 pub mod operator_fault;
 mod peer;
 pub mod proxy;
-pub mod quote;
 mod rollback_archive;
 pub mod session;
-mod size;
 pub mod source;
 mod source_comparison;
 pub mod sql_object;
 mod state;
-pub mod system_databases;
 pub mod upgrade_check;
 pub mod variables;
 mod volume;
@@ -54,7 +51,6 @@ pub use notice::{
 pub use operator_fault::OperatorFault;
 pub use peer::{PeerReplicaStatus, PeerStatus, PeerStatusRequest, Topology, TopologyMember};
 pub use rollback_archive::{RollbackArchive, RollbackArchiveListing, RollbackArchiveReason};
-pub use size::{format_size, format_size_as_quantity};
 pub use state::{
     AgentState, AutonomousStatus, BinlogFilters, BinlogPosition, DiskUsage, FsyncLatency, JobKind,
     JobProgress, MysqldExit, MysqldState, PersistedTopology, ReceiverState, RelayLogDurability,

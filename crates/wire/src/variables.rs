@@ -1,7 +1,7 @@
 //! MySQL option names and values, as both the operator and the agent must interpret them. The
 //! agent's mysqld tests check the lists against real servers.
 
-use mycnf::option_name;
+use syntax::mycnf::option_name;
 
 /// The reason of the warning that mysqld runs with the last working my.cnf.
 pub const CONFIG_ROLLED_BACK: &str = "ConfigRolledBack";

@@ -1,6 +1,6 @@
 //! Fuzz target for the SQL text and the table names that `backup search` reads.
 
-use log_search::{Statement, TablePattern};
+use recovery::search::{Statement, TablePattern};
 
 pub(super) const SEEDS: &[&str] = &[
     "`a.b`.*",

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use wire::format_size;
+use syntax::size::format_size;
 
 use crate::mysqld::defaults::MEMORY_BYTES_MIN;
 use crate::state::Agent;

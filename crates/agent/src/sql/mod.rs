@@ -20,7 +20,7 @@ pub(crate) mod stored_programs;
 pub(crate) mod upgrade_check;
 
 use gtid::Gtid;
-pub(crate) use wire::quote;
+pub(crate) use syntax::quote;
 
 /// The statements of an empty transaction. mysqld ignores it if the GTID is already executed.
 pub(crate) fn empty_transaction(gtid: &Gtid) -> [String; 4] {

@@ -1,6 +1,6 @@
 //! Spells database and table names as the server stores and matches them.
 
-use wire::system_databases::SYSTEM_DATABASES;
+use syntax::system_databases::SYSTEM_DATABASES;
 
 use super::validate::IDENTIFIER_LENGTH_MAX;
 

@@ -77,7 +77,7 @@ impl Privileges {
 
     /// Adds a line of `SHOW GRANTS`. All names in it are quoted, so none can be taken for a keyword.
     pub(super) fn add_line(&mut self, line: &[u8]) -> Option<()> {
-        let tokens = dump::tokenize(line, "").into_iter();
+        let tokens = syntax::sql::tokenize(line, "").into_iter();
         let tokens: Vec<&str> = tokens
             .map(|it| str::from_utf8(it).ok())
             .collect::<Option<_>>()?;

@@ -1,8 +1,8 @@
 //! Rejects reserved names and values that MySQL would store differently. The CRDs have the same
 //! rules, but a stored resource may predate them.
 
+use syntax::system_databases::SYSTEM_DATABASES;
 use wire::sql_object::{PASSWORD_BYTES_MAX, Sensitive};
-use wire::system_databases::SYSTEM_DATABASES;
 
 use super::Rejection;
 

@@ -8,7 +8,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use wire::{format_size, layout};
+use syntax::size::format_size;
+use wire::layout;
 
 use super::disk_space::read_disk_space;
 

@@ -1,5 +1,5 @@
 //! The mysqld settings in `spec.config`: their values, and the admission policy and reference page
-//! that are generated from `mycnf::rules`.
+//! that are generated from `syntax::mycnf::rules`.
 
 mod policy;
 mod reference;

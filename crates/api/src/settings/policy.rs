@@ -4,8 +4,10 @@
 use super::series::IMAGE_9_7_PATTERN;
 use super::value::NUMBER_LIMIT;
 use crate::admission::{AdmissionPolicy, AdmissionRule};
-use mycnf::rules::{MANAGED_SETTINGS, PREFIXES, REMOVED_SETTINGS, enforced_values, setting_stem};
 use serde_json::{Value, json};
+use syntax::mycnf::rules::{
+    MANAGED_SETTINGS, PREFIXES, REMOVED_SETTINGS, enforced_values, setting_stem,
+};
 
 /// A resource that was admitted earlier stays editable and deletable. `dyn` hides the untyped map
 /// from the API server's type checker.

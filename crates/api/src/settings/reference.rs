@@ -1,7 +1,7 @@
 //! Renders the reference page of managed and removed settings.
 
-use mycnf::rules::{MANAGED_SETTINGS, REMOVED_SETTINGS, enforced_values};
 use std::fmt::Write;
+use syntax::mycnf::rules::{MANAGED_SETTINGS, REMOVED_SETTINGS, enforced_values};
 
 /// Renders `docs/reference/mysql-settings.md`.
 pub fn render_settings_page() -> String {

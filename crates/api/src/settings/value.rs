@@ -1,10 +1,10 @@
 //! Converts YAML scalars to the text that mysqld expects.
 
-use mycnf::option_name;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::borrow::Cow;
+use syntax::mycnf::option_name;
 
 /// The API server rounds integers that do not fit into a signed 64-bit integer.
 pub(super) const NUMBER_LIMIT: f64 = 9_223_372_036_854_775_808.0;

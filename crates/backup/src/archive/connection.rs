@@ -9,12 +9,13 @@ use rustls::{
     ClientConfig, RootCertStore,
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
 };
+use syntax::quote;
 use tokio::{
     io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader},
     net::TcpStream,
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
-use wire::{backup::BACKUP_USER, layout, quote};
+use wire::{backup::BACKUP_USER, layout};
 
 use crate::{binlog::invalid, instance::Address};
 

@@ -5,8 +5,9 @@
 use std::time::Duration;
 
 use gtid::GtidSet;
+use syntax::quote;
 use tokio::{sync::watch, time::sleep};
-use wire::{backup::RECEIVED_VARIABLE, quote};
+use wire::backup::RECEIVED_VARIABLE;
 
 use super::stream::BinlogStream;
 use crate::{

@@ -7,7 +7,7 @@ use std::{
 
 use futures::future::try_join_all;
 use mysql_async::{Row, prelude::Queryable};
-use wire::quote;
+use syntax::quote;
 
 use super::large_tables::{self, LargeTable};
 use crate::{

@@ -4,8 +4,9 @@ use std::{fs, time::Duration};
 
 use gtid::GtidSet;
 use jiff::{SignedDuration, Timestamp};
+use syntax::quote;
 use tokio::time::{Instant, sleep};
-use wire::{backup::BACKUP_USER, layout, quote};
+use wire::{backup::BACKUP_USER, layout};
 
 use crate::{
     BackupError, CreateOptions, datadir,

@@ -1,6 +1,6 @@
 //! Finds the tables that determine how long the checksums take, and divides them by primary key.
 
-use wire::quote;
+use syntax::quote;
 
 use crate::{BackupError, mysqld::Server};
 

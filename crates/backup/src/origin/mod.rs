@@ -11,10 +11,8 @@ use std::collections::BTreeMap;
 use mysql_async::{Conn, prelude::Queryable};
 use serde::{Deserialize, Serialize};
 use server::option_file::{OptionFile, Setting, TIME_ZONE};
-use wire::{
-    quote,
-    variables::{dynamic_variables, is_dynamic},
-};
+use syntax::quote;
+use wire::variables::{dynamic_variables, is_dynamic};
 
 pub(crate) use time_zone::SystemTimeZone;
 

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 use copy::{Connection, texts};
 use gtid::{Gtid, GtidSet};
 use recovery::{Name, Table};
-use wire::quote;
+use syntax::quote;
 
 use super::{
     files::Writer,
@@ -113,7 +113,7 @@ impl Examiner {
         statement: &Statement,
     ) -> Result<(), BackupError> {
         let Statement { database, text, .. } = statement;
-        let shown = log_search::Statement::parse(database, text).redacted();
+        let shown = recovery::search::Statement::parse(database, text).redacted();
         let removal = statement::parse(database, text);
         let is_dropped = !matches!(removal, Some(Removal::Truncate(_)));
         let emptied = match removal {

@@ -13,7 +13,8 @@ use copy::{Connection, RowEncoder};
 use gtid::GtidSet;
 use mysql_async::Row;
 use recovery::{BATCH_ROWS_MAX, EXPORT_FILE, Export, FORMAT, Part, Rows, Table};
-use wire::{backup::SCRATCH_DIR, quote};
+use syntax::quote;
+use wire::backup::SCRATCH_DIR;
 
 use crate::{BackupError, binlog::invalid, create::scratch};
 

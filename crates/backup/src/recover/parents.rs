@@ -5,7 +5,7 @@
 
 use copy::{Connection, Error, texts};
 use recovery::{ForeignKey, KeyType, LoggedKey, Scope, Watch};
-use wire::quote;
+use syntax::quote;
 
 use super::schema::read_foreign_keys;
 

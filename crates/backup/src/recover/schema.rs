@@ -2,7 +2,7 @@
 
 use copy::{Connection, Definition, Error, texts};
 use recovery::{Column, ForeignKey, KeyType, Name, Table};
-use wire::{quote, system_databases::SYSTEM_DATABASES_SQL};
+use syntax::{quote, system_databases::SYSTEM_DATABASES_SQL};
 
 use super::parents;
 

@@ -11,7 +11,7 @@ pub(super) enum Removal {
 }
 
 pub(super) fn parse(default_database: &str, text: &str) -> Option<Removal> {
-    let tokens = dump::tokenize_without_rows(text.as_bytes(), "").into_iter();
+    let tokens = syntax::sql::tokenize_without_rows(text.as_bytes(), "").into_iter();
     let tokens: Vec<&str> = tokens.flat_map(str::from_utf8).collect();
     let name = |tokens: &[&str]| {
         let (database, table) = match tokens {

@@ -8,7 +8,7 @@ use std::{
 
 use futures::future::try_join_all;
 use mysql_async::{Row, prelude::Queryable};
-use wire::{quote, system_databases::SYSTEM_DATABASES_SQL};
+use syntax::{quote, system_databases::SYSTEM_DATABASES_SQL};
 
 use crate::{
     BackupError,

@@ -12,7 +12,7 @@ use std::{
 use gtid::GtidSet;
 use jiff::Timestamp;
 use mysql_async::Row;
-use wire::quote;
+use syntax::quote;
 
 use super::{build::Build, relay_logs::RelayLogs};
 use crate::{

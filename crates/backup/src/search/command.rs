@@ -3,7 +3,7 @@
 use std::{fs, io, pin::pin, process::ExitCode, time::Duration};
 
 use clap::{Args, ValueEnum};
-use log_search::{Filter, Message, Report};
+use recovery::search::{Filter, Message, Report};
 use tokio::{io::AsyncWriteExt, time};
 
 use super::{container::Container, search};

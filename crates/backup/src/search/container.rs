@@ -12,13 +12,14 @@ use std::{
 };
 
 use clap::Args;
-use log_search::HEARTBEAT_INTERVAL;
 use nix::sys::{
     resource::{UsageWho, getrusage},
     time::TimeValLike,
 };
+use recovery::search::HEARTBEAT_INTERVAL;
+use syntax::size::format_size;
 use tokio::{io::AsyncReadExt, time};
-use wire::{format_size, layout};
+use wire::layout;
 
 use super::lock;
 use crate::BackupError;

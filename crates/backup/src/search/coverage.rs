@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use gtid::GtidSet;
 use jiff::{SignedDuration, Timestamp};
-use log_search::Report;
+use recovery::search::Report;
 
 use super::TIME_RESOLUTION;
 use crate::{

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use gtid::{Gtid, GtidSet};
 use jiff::{SignedDuration, Timestamp};
-use log_search::{Group, Match, Report, RowCounts};
+use recovery::search::{Group, Match, Report, RowCounts};
 
 /// The longest pause that is assumed between the transactions of a batch.
 const BATCH_PAUSE: SignedDuration = SignedDuration::from_mins(1);

@@ -9,7 +9,7 @@ use std::{
 
 use clap::Args;
 use gtid::GtidSet;
-use log_search::Statement;
+use recovery::search::Statement;
 use recovery::{Logged, Request, Watch};
 use tokio::{sync::mpsc, time};
 

@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeMap, mem, ops::RangeInclusive};
 
 use gtid::GtidSet;
 use jiff::Timestamp;
-use log_search::{Filter, Match, Report, RowCounts, Statement, TableRows, XaState};
+use recovery::search::{Filter, Match, Report, RowCounts, Statement, TableRows, XaState};
 
 use super::groups::{Class, Groups, Member};
 use crate::events::{self, Summary, TableChanges, Xa};

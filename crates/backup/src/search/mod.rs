@@ -14,7 +14,7 @@ use std::{
 };
 
 use jiff::{SignedDuration, Timestamp};
-use log_search::Report;
+use recovery::search::Report;
 
 use crate::{
     BackupError, Progress,

@@ -5,14 +5,14 @@ mod objects;
 use std::collections::BTreeSet;
 use std::io::{self, BufRead};
 
-use wire::{quote, system_databases::SYSTEM_DATABASES};
+use syntax::{quote, system_databases::SYSTEM_DATABASES};
 
 use crate::reader::{Statement, StatementReader};
-use crate::sql::{Backslash, InsertRows, Sql};
 use crate::table::TableDefinition;
 use crate::trial::{TRIAL_TABLE, Trial, TrialMode};
 use crate::{Completeness, ExistingTables, Report, Target};
 use objects::{ObjectName, Objects};
+use syntax::sql::{Backslash, InsertRows, Sql};
 
 const STORED_OBJECTS: &str = "VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT";
 /// In these, a byte of a multibyte character can equal a backslash or a backtick.

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::io::BufRead;
 
-use wire::quote;
+use syntax::quote;
 
 use super::{Adapter, skip_system_database};
 use crate::{ExistingTables, Target};

@@ -1,9 +1,9 @@
 //! Reaches a store through an archiver's container, which has its credentials, keys and volume.
 
 use clap::Args;
-use log_search::HEARTBEAT_INTERVAL;
 use manifests::backup::{ARCHIVER_COMPONENT, CONTAINER};
 use manifests::labels::COMPONENT;
+use recovery::search::HEARTBEAT_INTERVAL;
 use serde_json::Value;
 use tokio::io::AsyncWrite;
 use wire::backup::STORE_VOLUME_DIR;

@@ -1,7 +1,7 @@
 //! `backup search`: runs `katazuke backup search` in an archiver's container.
 
 use kube::ResourceExt;
-use log_search::{Filter, Message, Report};
+use recovery::search::{Filter, Message, Report};
 use tokio::io::{AsyncBufReadExt, AsyncWrite, BufReader};
 
 use super::archiver::{Archiver, EXIT_USAGE};

@@ -21,7 +21,7 @@ fn command_line() {
 /// The archiver sends these messages, and `backup search -o json` prints the report.
 #[test]
 fn search_messages() {
-    compat::assert_round_trip::<log_search::Message>("wire/search-message.yaml");
+    compat::assert_round_trip::<recovery::search::Message>("wire/search-message.yaml");
 }
 
 /// Each line of the baseline starts with the command that it describes.

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use api::ClusterWarning;
-use mycnf::option_name;
-use mycnf::rules::plugins::{self, COMPONENTS_OPTION};
-use mycnf::rules::setting_stem;
+use syntax::mycnf::option_name;
+use syntax::mycnf::rules::plugins::{self, COMPONENTS_OPTION};
+use syntax::mycnf::rules::setting_stem;
 
 use crate::validate::{InvalidField, ValidatedCluster};
 

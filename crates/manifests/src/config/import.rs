@@ -3,9 +3,9 @@
 
 use super::{abbreviate, variable_name};
 use api::{ClusterWarning, image_series};
-use mycnf::rules::{check_allowed, check_supported, is_enforced_value, is_option_name};
-use mycnf::{Line, TOOL_GROUPS, option_name};
 use std::collections::BTreeMap;
+use syntax::mycnf::rules::{check_allowed, check_supported, is_enforced_value, is_option_name};
+use syntax::mycnf::{Line, TOOL_GROUPS, option_name};
 
 const FILE_BYTES_MAX: usize = 64 * 1024;
 
@@ -65,7 +65,7 @@ pub(super) fn import(text: &str, image: &str) -> ImportedFile {
     }
     // A fragment without a header counts as [mysqld].
     let mut in_server_group = true;
-    for (line, number) in mycnf::parse(text).zip(1..) {
+    for (line, number) in syntax::mycnf::parse(text).zip(1..) {
         let result = match line {
             Line::Group(group) => file
                 .enter_group(&group, image, number)

@@ -3,8 +3,8 @@
 
 use crate::quantity;
 use api::{ClusterWarning, ContainerResources};
-use mycnf::option_name;
 use std::collections::BTreeMap;
+use syntax::mycnf::option_name;
 use wire::variables::parse_size;
 
 const MIB: i128 = 1 << 20;

@@ -8,9 +8,9 @@ mod sizes;
 
 use crate::validate::{InvalidField, ValidatedCluster};
 use api::{ClusterWarning, image_series};
-use mycnf::option_name;
-use mycnf::rules::{check_supported, setting_stem};
 use std::collections::BTreeMap;
+use syntax::mycnf::option_name;
+use syntax::mycnf::rules::{check_supported, setting_stem};
 
 pub(crate) use plugins::component_list;
 

@@ -1,7 +1,7 @@
 //! The my.cnf options that enable plugins and components.
 
-use mycnf::rules::plugins::{entries, is_plugin_list};
 use std::collections::BTreeMap;
+use syntax::mycnf::rules::plugins::{entries, is_plugin_list};
 
 /// Returns the value of `COMPONENTS_OPTION`, in the user's order.
 pub(crate) fn component_list(names: &[String]) -> String {

@@ -9,10 +9,10 @@ use api::{
     ServiceTemplate, SettingValue, SourceSpec, StorageSpec, StoreSpec, TlsSpec,
     parse_duration_seconds,
 };
-use mycnf::rules::plugins::{COMPONENTS_OPTION, is_component_name};
-use mycnf::rules::{check_allowed, managed_setting};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use syntax::mycnf::rules::plugins::{COMPONENTS_OPTION, is_component_name};
+use syntax::mycnf::rules::{check_allowed, managed_setting};
 
 use crate::architecture::Architecture;
 use crate::backup::{ValidatedBackup, differences, predecessor};

@@ -106,7 +106,7 @@ pub(super) fn from_job(
 
 fn succeeded(backup: &MySQLBackup, summary: &BackupSummary, now: i64) -> MySQLBackupStatus {
     let verification = verification_status(summary.verification.as_ref());
-    let size = wire::format_size_as_quantity(summary.size_bytes);
+    let size = syntax::size::format_size_as_quantity(summary.size_bytes);
     let detail = verification.message.as_deref().unwrap_or_default();
     let mut message = format!("Backup {} ({size}) is in the store. {detail}", summary.id);
     if let Some(cause) = summary.inexact.as_deref() {

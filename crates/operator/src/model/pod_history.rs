@@ -54,7 +54,7 @@ pub(crate) fn request_hash(desired: &ValidatedCluster) -> String {
 }
 
 fn is_size(setting: &str) -> bool {
-    let name = mycnf::option_name(setting);
+    let name = syntax::mycnf::option_name(setting);
     name.ends_with("_size") || name == "max_connections"
 }
 

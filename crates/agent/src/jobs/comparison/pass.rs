@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use compare::{Checkpoint, Comparer, Scope, TableName};
 use gtid::{Gtid, Uuid};
+use syntax::quote;
 use tokio::time::Instant;
-use wire::{comparison::Difference, quote};
+use wire::comparison::Difference;
 
 use super::ledger::Ledger;
 use super::progress;

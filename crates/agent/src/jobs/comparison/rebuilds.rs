@@ -2,7 +2,7 @@
 //! statistics whenever it rebuilds a table, so older statistics show that the rows are untouched.
 
 use compare::TableName;
-use wire::quote;
+use syntax::quote;
 
 use super::suspects::Suspects;
 use crate::sql::session::{Login, Session, SqlError, first_text};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use syntax::system_databases::SYSTEM_DATABASES_SQL;
 use tokio::time::Instant;
 use wire::MESSAGE_BYTES_MAX;
-use wire::system_databases::SYSTEM_DATABASES_SQL;
 
 use crate::sql::definition_changes::DefinitionChanges;
 use crate::sql::session::{Session, SqlError, column_texts};

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-use wire::quote;
+use syntax::quote;
 
 use super::TableName;
 use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError, column_text, first_text};

@@ -5,9 +5,10 @@ mod cascade;
 
 use std::{sync::Arc, time::Duration};
 
+use syntax::quote;
 use tokio::time::sleep;
 use wire::comparison::RowMismatch;
-use wire::{AgentState, MysqldState, quote};
+use wire::{AgentState, MysqldState};
 
 use crate::sql::session::{Session, SqlError, first_text};
 use crate::state::Agent;

@@ -177,7 +177,7 @@ impl SourceAccounts {
 /// `ALTER USER` has changed its plugin. In particular, it is locked only if the source's is.
 fn placeholder_statement(account: &Account) -> Option<String> {
     let Account { quoted, create, .. } = account;
-    let tokens = dump::tokenize(create.as_bytes(), "");
+    let tokens = syntax::sql::tokenize(create.as_bytes(), "");
     let first_option = tokens
         .iter()
         .find(|it| matches!(**it, b"DEFAULT" | b"REQUIRE"))?;

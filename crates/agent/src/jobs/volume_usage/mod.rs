@@ -9,7 +9,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use wire::{DiskUsage, VOLUME_FILLING_WARNING, format_size};
+use syntax::size::format_size;
+use wire::{DiskUsage, VOLUME_FILLING_WARNING};
 
 use crate::sql::session::Session;
 use crate::state::Agent;

@@ -160,7 +160,7 @@ pub(super) struct Definition {
 
 impl Definition {
     fn lower_case_tokens(&self) -> Vec<String> {
-        let tokens = dump::tokenize(&self.text, &self.sql_mode).into_iter();
+        let tokens = syntax::sql::tokenize(&self.text, &self.sql_mode).into_iter();
         tokens
             .map(|token| String::from_utf8_lossy(token).to_ascii_lowercase())
             .collect()

@@ -11,7 +11,7 @@ use mysql_async::{
     },
     consts::{ColumnFlags, ColumnType},
 };
-use wire::quote;
+use syntax::quote;
 
 pub(super) fn write_rows(
     output: &mut impl Write,

@@ -15,7 +15,7 @@ use mysql_async::binlog::{
         TableMapEvent,
     },
 };
-use wire::quote;
+use syntax::quote;
 
 use super::rows::{printable, write_rows};
 

@@ -54,7 +54,7 @@ async fn start_replica(primary: &Source) -> Source {
     let mut replica = Source::initialize(Release::Default, &[]);
     replica.resume().await;
     let port = primary.port;
-    let password = wire::quote::literal(COPIER_PASSWORD);
+    let password = syntax::quote::literal(COPIER_PASSWORD);
     let follow = format!(
         "CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1', SOURCE_PORT={port}, SOURCE_SSL=1, \
          SOURCE_USER='copier', SOURCE_PASSWORD={password}, SOURCE_AUTO_POSITION=1; START REPLICA"

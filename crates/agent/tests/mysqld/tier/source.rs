@@ -100,7 +100,7 @@ impl Source {
     }
 
     pub async fn create_copier(&self) {
-        let password = wire::quote::literal(COPIER_PASSWORD);
+        let password = syntax::quote::literal(COPIER_PASSWORD);
         self.run(&format!(
             "CREATE USER copier IDENTIFIED BY {password}; \
              GRANT {COPIER_PRIVILEGES} ON *.* TO copier"

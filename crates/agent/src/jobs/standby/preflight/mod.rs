@@ -11,9 +11,9 @@ pub(crate) mod warnings;
 use std::collections::{BTreeMap, BTreeSet};
 
 use gtid::GtidSet;
+use syntax::system_databases::SYSTEM_DATABASES;
 use wire::{
     source::{SeedMethod, SourceConfig},
-    system_databases::SYSTEM_DATABASES,
     variables::parse_size,
 };
 

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use syntax::system_databases::SYSTEM_DATABASES_SQL;
 use wire::source::SeedMethod;
-use wire::system_databases::SYSTEM_DATABASES_SQL;
 
 use super::SourceFacts;
 use super::report::{Finding, Report};
@@ -129,7 +129,7 @@ pub(super) struct Missing {
 
 /// Examines the result of `SHOW CREATE TABLE`, in which all names are quoted.
 pub(super) fn table_defects(definition: &str, missing: &Missing) -> BTreeSet<Defect> {
-    let tokens: Vec<&str> = dump::tokenize(definition.as_bytes(), "")
+    let tokens: Vec<&str> = syntax::sql::tokenize(definition.as_bytes(), "")
         .into_iter()
         .map(str::from_utf8)
         .map(Result::unwrap_or_default)
@@ -273,7 +273,7 @@ pub(super) async fn check(
             quote::literal(function)
         );
         for [name, definition] in source.texts(&query).await? {
-            let tokens = dump::tokenize(definition.as_bytes(), "");
+            let tokens = syntax::sql::tokenize(definition.as_bytes(), "");
             let is_call = |pair: &[&[u8]]| {
                 pair[0].eq_ignore_ascii_case(function.as_bytes()) && pair[1] == b"("
             };

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use syntax::quote;
 use tokio::time::{Instant, interval};
-use wire::quote;
 use wire::sql_object::{Database, InitScript, InitState, Operation, Response, Sensitive};
 
 use super::{AWKWARD, Resource, rows};

@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 use std::time::Duration;
 
 use mysql_async::prelude::Queryable;
+use syntax::quote;
+use wire::Command;
 use wire::sql_object::{Grant, Operation, Response, Sensitive, User};
-use wire::{Command, quote};
 
 use super::{AWKWARD, Resource, error_code, rows};
 use crate::tier::Cluster;

@@ -131,7 +131,7 @@ pub(in crate::cluster::ha) fn old_agent_warnings(
         .flat_map(|it| &it.cluster.config);
     let lifetime = settings
         .find(|(name, days)| {
-            mycnf::option_name(name) == PASSWORD_LIFETIME && days.parse() != Ok(0_u64)
+            syntax::mycnf::option_name(name) == PASSWORD_LIFETIME && days.parse() != Ok(0_u64)
         })
         .map(|(_, days)| {
             let problem = format!(

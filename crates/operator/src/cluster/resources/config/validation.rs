@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::Pod;
 use katazuke_core::record::Ordinal;
 use kube::ResourceExt;
 use manifests::{ValidatedCluster, my_cnf};
-use mycnf::option_name;
+use syntax::mycnf::option_name;
 use tokio::time::Instant;
 use wire::variables::parse_size;
 

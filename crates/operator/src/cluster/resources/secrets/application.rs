@@ -14,8 +14,8 @@ use kube::api::Patch;
 use kube::{Api, Client, ResourceExt};
 use manifests::{AppCredentials, FieldManager, ValidatedCluster, app_secret, names};
 use serde_json::json;
+use syntax::system_databases::SYSTEM_DATABASES;
 use wire::layout;
-use wire::system_databases::SYSTEM_DATABASES;
 
 use super::mounts::MountRefresher;
 use super::{check_ownership, create_or_get, fetch_secret, user_provided};

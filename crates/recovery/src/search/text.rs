@@ -1,6 +1,6 @@
 //! Formats a report for a terminal.
 
-use crate::{Group, Match, Report, RowCounts, XaState, table::quote};
+use super::{Group, Match, Report, RowCounts, XaState, table::quote};
 
 const NO_MATCH_ADVICE: &str = "Check the names in --table, or try fewer filters or another time \
     range. --kind delete includes neither drop nor truncate. REPLACE usually counts as update. \

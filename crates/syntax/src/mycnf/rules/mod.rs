@@ -10,7 +10,7 @@ pub use enforced::{enforced_values, is_enforced_value};
 pub use managed::{MANAGED_SETTINGS, ManagedSetting, PREFIXES, managed_setting, setting_stem};
 pub use removed::{REMOVED_SETTINGS, RemovedSetting};
 
-use crate::{Line, TOOL_GROUPS, option_name};
+use crate::mycnf::{Line, TOOL_GROUPS, option_name};
 use removed::removed_setting;
 
 /// A line that must not reach mysqld. It has no value, because that can be a password.
@@ -34,7 +34,7 @@ pub struct ScreenedFile<'t> {
 pub fn screen(text: &str) -> ScreenedFile<'_> {
     let mut file = ScreenedFile::default();
     let mut is_for_tool = false;
-    for (line, number) in crate::parse(text).zip(1..) {
+    for (line, number) in crate::mycnf::parse(text).zip(1..) {
         let (key, reason) = match line {
             Line::Group(group) => {
                 is_for_tool = TOOL_GROUPS.contains(&group.as_str());

@@ -58,7 +58,7 @@ impl FromStr for TablePattern {
 fn split_name(text: &str) -> Option<(Option<String>, &str)> {
     let text = text.trim();
     if let Some(quote @ ("`" | "\"")) = text.get(..1) {
-        let length = dump::tokenize(text.as_bytes(), "NO_BACKSLASH_ESCAPES")
+        let length = syntax::sql::tokenize(text.as_bytes(), "NO_BACKSLASH_ESCAPES")
             .first()?
             .len();
         let name = text[1..length].strip_suffix(quote)?;

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use clap::{Args, ValueEnum, value_parser};
 use jiff::{SignedDuration, Timestamp};
 
-use crate::{RowCounts, Statement, TablePattern, TimeBound};
+use super::{RowCounts, Statement, TablePattern, TimeBound};
 
 const DEFAULT_PERIOD: SignedDuration = SignedDuration::from_hours(24);
 

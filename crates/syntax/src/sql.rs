@@ -8,7 +8,7 @@ const INSERT_TOKENS_MAX: usize = 8;
 
 /// Whether to tokenize the rows of an `INSERT` or `REPLACE`, which make up most of a dump.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum InsertRows {
+pub enum InsertRows {
     Tokenize,
     /// Stop after [`INSERT_TOKENS_MAX`] tokens.
     Skip,
@@ -16,13 +16,13 @@ pub(crate) enum InsertRows {
 
 /// The meaning of a backslash in a string, which depends on `sql_mode`.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Backslash {
+pub enum Backslash {
     Escapes,
     Literal,
 }
 
 impl Backslash {
-    pub(crate) fn in_mode(sql_mode: &str) -> Self {
+    pub fn in_mode(sql_mode: &str) -> Self {
         if sql_mode.contains("NO_BACKSLASH_ESCAPES") {
             Self::Literal
         } else {
@@ -31,7 +31,7 @@ impl Backslash {
     }
 
     /// Returns the offset after the quote that closes a string or identifier.
-    pub(crate) fn find_end(self, text: &[u8], quote: u8) -> Option<usize> {
+    pub fn find_end(self, text: &[u8], quote: u8) -> Option<usize> {
         let escapes = self == Self::Escapes && quote != b'`';
         let mut offset = 0;
         while let Some(&byte) = text.get(offset) {
@@ -44,7 +44,7 @@ impl Backslash {
     }
 }
 
-pub(crate) fn starts_line_comment(text: &[u8]) -> bool {
+pub fn starts_line_comment(text: &[u8]) -> bool {
     matches!(text, [b'#', ..] | [b'-', b'-'] | [b'-', b'-', 0..=b' ', ..])
 }
 
@@ -62,14 +62,14 @@ pub fn tokenize_without_rows<'a>(statement: &'a [u8], sql_mode: &str) -> Vec<&'a
 
 /// A statement, addressed by token index. Comments and version comment markers are not tokens.
 #[derive(Clone)]
-pub(crate) struct Sql<'a> {
+pub struct Sql<'a> {
     text: &'a [u8],
     tokens: Vec<Range<usize>>,
     replacements: BTreeMap<usize, String>,
 }
 
 impl<'a> Sql<'a> {
-    pub(crate) fn parse(text: &'a [u8], backslash: Backslash, rows: InsertRows) -> Self {
+    pub fn parse(text: &'a [u8], backslash: Backslash, rows: InsertRows) -> Self {
         let mut sql = Self {
             text,
             tokens: Vec::new(),
@@ -100,7 +100,7 @@ impl<'a> Sql<'a> {
         sql
     }
 
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.tokens.len()
     }
 
@@ -116,26 +116,26 @@ impl<'a> Sql<'a> {
     }
 
     /// Whether the token is one of the unquoted `keywords`, which are separated by `|`.
-    pub(crate) fn is(&self, index: usize, keywords: &str) -> bool {
+    pub fn is(&self, index: usize, keywords: &str) -> bool {
         let token = self.token(index);
         keywords
             .split('|')
             .any(|keyword| token.eq_ignore_ascii_case(keyword.as_bytes()))
     }
 
-    pub(crate) fn find(&self, keywords: &str) -> Option<usize> {
+    pub fn find(&self, keywords: &str) -> Option<usize> {
         (0..self.len()).find(|index| self.is(*index, keywords))
     }
 
     /// Returns the index of the first token at or after `start` that is not one of `keywords`.
-    pub(crate) fn skip(&self, start: usize, keywords: &str) -> usize {
+    pub fn skip(&self, start: usize, keywords: &str) -> usize {
         (start..self.len())
             .find(|index| !self.is(*index, keywords))
             .unwrap_or(self.len())
     }
 
     /// Returns a token without its quotes.
-    pub(crate) fn value(&self, index: usize) -> String {
+    pub fn value(&self, index: usize) -> String {
         match self.token(index) {
             [quote @ (b'\'' | b'"' | b'`'), content @ .., _] => {
                 let quote = char::from(*quote).to_string();
@@ -146,14 +146,14 @@ impl<'a> Sql<'a> {
     }
 
     /// Replaces the first of the tokens with `text` and removes the others.
-    pub(crate) fn replace(&mut self, tokens: Range<usize>, mut text: &str) {
+    pub fn replace(&mut self, tokens: Range<usize>, mut text: &str) {
         for index in tokens.start..tokens.end.min(self.len()) {
             self.replacements
                 .insert(index, std::mem::take(&mut text).to_owned());
         }
     }
 
-    pub(crate) fn render(&self) -> Vec<u8> {
+    pub fn render(&self) -> Vec<u8> {
         let mut rendered = Vec::new();
         let mut offset = 0;
         for (index, replacement) in &self.replacements {

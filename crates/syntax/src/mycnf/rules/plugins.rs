@@ -1,6 +1,6 @@
 //! The options that enable plugins and components.
 
-use crate::option_name;
+use crate::mycnf::option_name;
 
 /// Lists the components for the agent to install. mysqld ignores it because of the prefix.
 pub const COMPONENTS_OPTION: &str = "loose_katazuke_components";

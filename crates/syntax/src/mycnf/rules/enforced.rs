@@ -1,7 +1,7 @@
 //! Managed settings that are accepted because they repeat the value in effect. They are not
 //! written to my.cnf.
 
-use crate::option_name;
+use crate::mycnf::option_name;
 
 type Words = &'static [&'static str];
 

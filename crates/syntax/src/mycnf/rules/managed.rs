@@ -5,7 +5,7 @@
 //! Matching ignores case, so a wrong-case name is rejected before it stops mysqld from starting.
 //! mysqld accepts no abbreviated names.
 
-use crate::option_name;
+use crate::mycnf::option_name;
 
 /// A setting that `spec.config` cannot change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -170,9 +170,9 @@ pub const PREFIXES: [&str; 6] = [
 /// Returns the managed setting that a `spec.config` key refers to, in any spelling.
 ///
 /// ```
-/// let setting = mycnf::rules::managed_setting("loose-Sync-Binlog");
+/// let setting = syntax::mycnf::rules::managed_setting("loose-Sync-Binlog");
 /// assert_eq!(setting.map(|setting| setting.name), Some("sync_binlog"));
-/// assert_eq!(mycnf::rules::managed_setting("max_connections"), None);
+/// assert_eq!(syntax::mycnf::rules::managed_setting("max_connections"), None);
 /// ```
 pub fn managed_setting(key: &str) -> Option<&'static ManagedSetting> {
     MANAGED_SETTINGS

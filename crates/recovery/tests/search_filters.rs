@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests panic on failure")]
 
 use clap::Parser;
-use log_search::{Filter, Group, Match, Report, RowCounts, Statement};
+use recovery::search::{Filter, Group, Match, Report, RowCounts, Statement};
 
 #[derive(Parser)]
 #[command(no_binary_name = true)]
@@ -211,10 +211,10 @@ fn a_name_cannot_control_the_terminal() {
 #[test]
 fn a_much_larger_later_match_is_pointed_out() {
     let deletion = |deleted| Match {
-        tables: vec![log_search::TableRows {
+        tables: vec![recovery::search::TableRows {
             database: "app".to_owned(),
             table: "orders".to_owned(),
-            rows: log_search::RowCounts {
+            rows: recovery::search::RowCounts {
                 deleted,
                 inserted: 0,
                 updated: 0,

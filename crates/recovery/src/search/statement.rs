@@ -1,7 +1,7 @@
 //! Classifies and redacts a statement that the binary log holds as text. Such a statement has no
 //! list of tables, so every name in it counts as a table.
 
-use crate::{Kind, TablePattern};
+use super::{Kind, TablePattern};
 
 /// Bounds the memory for tokens.
 const EXAMINED_BYTES_MAX: usize = 256 << 10;
@@ -17,7 +17,7 @@ impl<'a> Statement<'a> {
     pub fn parse(default_database: &'a str, text: &'a str) -> Self {
         let examined = &text[..text.floor_char_boundary(EXAMINED_BYTES_MAX)];
         // The rest of an INSERT is data, and tables that it only reads.
-        let tokens = dump::tokenize_without_rows(examined.as_bytes(), "").into_iter();
+        let tokens = syntax::sql::tokenize_without_rows(examined.as_bytes(), "").into_iter();
         Self {
             default_database,
             tokens: tokens.flat_map(str::from_utf8).collect(),

@@ -1,0 +1,7 @@
+//! The syntax of SQL, option files and sizes, without I/O or dependencies.
+
+pub mod mycnf;
+pub mod quote;
+pub mod size;
+pub mod sql;
+pub mod system_databases;
