@@ -1,7 +1,5 @@
 //! Compares the CEL rules of each format with its parser and with the released rules, on seeded input.
 
-#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
-
 use std::ops::RangeInclusive;
 
 use api::{CronSchedule, parse_duration_seconds, to_rfc3339};

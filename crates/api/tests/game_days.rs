@@ -1,12 +1,9 @@
 //! Validates the GameDay and GameDayRun cases in `game_days/`.
 
-#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
-
-mod table;
-
+use crate::table;
+use crate::table::{Case, without_nulls};
 use api::{GameDay, GameDayRun};
 use serde_json::{Value, json};
-use table::{Case, without_nulls};
 
 /// The schema of each kind, with its cases.
 fn kinds() -> [(Value, Vec<Case>); 2] {

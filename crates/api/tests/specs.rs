@@ -1,14 +1,11 @@
 //! Validates the MySQLCluster cases in `specs/`. The end-to-end tests apply the same cases to a
 //! real API server.
 
-#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
-
-mod admission;
-mod table;
-
+use crate::admission;
+use crate::table;
+use crate::table::{Case, without_nulls};
 use api::MySQLCluster;
 use serde_json::{Value, json};
-use table::{Case, without_nulls};
 
 fn cases() -> Vec<Case> {
     table::cases("specs")

@@ -1,7 +1,5 @@
 //! Tests of the status conditions derived from a snapshot.
 
-#![expect(clippy::unwrap_used, reason = "tests panic on failure")]
-
 use katazuke_core::{conditions, judge};
 
 fn ready_condition(third: &str) -> (Option<bool>, String) {

@@ -3,18 +3,15 @@
 //! covered by the simulator.
 
 #![expect(
-    clippy::unwrap_used,
     clippy::panic,
     clippy::wildcard_enum_match_arm,
     reason = "tests panic on failure"
 )]
 
-mod world;
-
+use crate::world::ClusterModel;
 use katazuke_core::requests::approval::{self, ApprovalKind};
 use katazuke_core::waits::WaitTimers;
 use katazuke_core::{Situation, judge, notation, plan};
-use world::ClusterModel;
 
 #[test]
 fn new_cluster_of_any_size_converges() {

@@ -1,7 +1,5 @@
 //! Checks what the PodDisruptionBudget allows, when updates proceed, and which replica takes over.
 
-#![expect(clippy::unwrap_used, reason = "a failed setup fails the test")]
-
 use katazuke_core::replication::disruption::BudgetAdvice::{Hold, Keep, Release};
 use katazuke_core::replication::disruption::DisruptionBlocker::{
     ApplyBacklog, CopyDonor, CopyRecipient, ReceiveBacklog, Unavailable,

@@ -1,6 +1,5 @@
 //! Checks that the stages before planning do not depend on the planner.
 
-#![expect(clippy::unwrap_used, reason = "a failed setup fails the test")]
 #![expect(clippy::disallowed_methods, reason = "the test reads source files")]
 
 use std::path::Path;

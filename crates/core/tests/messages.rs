@@ -1,6 +1,5 @@
 //! Checks the style of the messages that every scenario produces.
 
-#![expect(clippy::unwrap_used, reason = "a failed setup fails the test")]
 #![expect(clippy::disallowed_methods, reason = "the scenarios are files")]
 
 use std::path::Path;

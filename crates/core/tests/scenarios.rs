@@ -3,7 +3,7 @@
 //! `KATAZUKE_UPDATE_SCENARIOS=1` regenerates the expectations; review the diff
 //! before committing.
 
-#![expect(clippy::unwrap_used, clippy::panic, reason = "tests panic on failure")]
+#![expect(clippy::panic, reason = "tests panic on failure")]
 #![expect(
     clippy::disallowed_methods,
     reason = "the scenarios are files; the library itself does no I/O"

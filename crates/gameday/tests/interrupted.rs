@@ -1,14 +1,10 @@
 //! Runs that are stopped, deleted, disallowed or lose their controller leave no fault active.
 
-#![allow(clippy::unwrap_used, reason = "test helpers panic on unexpected state")]
-
-mod world;
-
+use crate::world::{ClusterModel, FAIL, FREEZE, KILL};
 use api::{RunPhase, Verdict};
 use gameday::observed::ClusterMode;
 use jiff::Timestamp;
 use wire::AgentFault;
-use world::{ClusterModel, FAIL, FREEZE, KILL};
 
 /// Aborts the run in each way, at every second of its duration.
 #[test]

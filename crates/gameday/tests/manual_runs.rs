@@ -1,14 +1,10 @@
 //! Manual runs, including the reproduction command in a finding.
 
-#![allow(clippy::unwrap_used, reason = "test helpers panic on unexpected state")]
-
-mod world;
-
+use crate::world::ClusterModel;
 use api::{GameDaySpec, Verdict};
 use gameday::manual_run_spec;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
-use world::ClusterModel;
 
 /// The model's start time.
 const START_TIME: &str = "2026-01-06T01:00:00Z";

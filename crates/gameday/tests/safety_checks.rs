@@ -1,13 +1,9 @@
 //! Runs that are refused or delayed by permissions, cluster health or other runs.
 
-#![allow(clippy::unwrap_used, reason = "test helpers panic on unexpected state")]
-
-mod world;
-
+use crate::world::{ClusterModel, FAIL, KILL};
 use api::{RunPhase, Verdict};
 use gameday::observed::{ClusterMode, ConcurrentRun, NamespaceOptIn};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use world::{ClusterModel, FAIL, KILL};
 
 #[test]
 fn refuses_run_without_operator_leader() {

@@ -1,12 +1,8 @@
 //! Failures that occur after a drill has passed or before its fault takes effect.
 
-#![allow(clippy::unwrap_used, reason = "test helpers panic on unexpected state")]
-
-mod world;
-
+use crate::world::{ClusterModel, KILL};
 use api::{RunPhase, Verdict};
 use jiff::SignedDuration;
-use world::{ClusterModel, KILL};
 
 const TWO_DRILLS: &str = r#"[
     {"name": "kill", "scenario": "KillMysqld"}, {"name": "again", "scenario": "KillMysqld"}

@@ -1,7 +1,5 @@
 //! Property tests of the set operations against a `BTreeSet` of (server, tag, number).
 
-#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
-
 use gtid::{Gtid, GtidSet, NUMBER_MAX, Tag, Uuid};
 use proptest::prelude::*;
 use std::cmp::Ordering;

@@ -1,7 +1,5 @@
 //! Parsing and formatting of valid and invalid GTID strings.
 
-#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
-
 use gtid::{Expected, Gtid, GtidSet, Interval, NUMBER_MAX, ParseError, Tag, Uuid};
 
 const A: &str = "3e11fa47-71ca-11e1-9e33-c80aa9429562";

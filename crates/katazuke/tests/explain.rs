@@ -1,5 +1,4 @@
 //! The JSON of `katazuke explain` and the kubectl plugin's reading of its text must agree.
-#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
 
 #[path = "../../kubectl-katazuke/src/explain/text_fallback.rs"]
 mod text_fallback;

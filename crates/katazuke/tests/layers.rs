@@ -1,8 +1,6 @@
 //! Checks that imports between the top-level modules of `agent` and `operator` point one way, which
 //! the compiler does not enforce. ARCHITECTURE.md describes the layers.
 
-#![expect(clippy::unwrap_used, reason = "a failed setup fails the test")]
-
 use std::path::{Path, PathBuf};
 
 /// Lowest first. A module may import only those before it.

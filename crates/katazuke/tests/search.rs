@@ -1,7 +1,5 @@
 //! `katazuke backup search` on a released bucket, and its limits in the archiver's container.
 
-#![allow(clippy::unwrap_used, reason = "tests panic on failure")]
-
 use std::{
     fs,
     path::{Path, PathBuf},

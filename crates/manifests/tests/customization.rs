@@ -1,7 +1,5 @@
 //! Pod, Service, PVC and certificate customization, and the operator's platform settings.
 
-#![allow(clippy::unwrap_used, reason = "test helpers panic on failure")]
-
 use api::MySQLCluster;
 use manifests::{InstanceGeneration, Platform, ValidatedCluster, names, validate};
 use serde_json::{Value, json};

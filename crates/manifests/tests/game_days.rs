@@ -1,8 +1,6 @@
 //! Tests that the game day controller has minimal permissions, and cannot inject faults until a
 //! namespace grants access.
 
-#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
-
 use manifests::game_days;
 use serde_json::{Value, json};
 

@@ -1,7 +1,5 @@
 //! What Argo CD and Flux require of the installation manifests.
 
-#![allow(clippy::unwrap_used, reason = "test helpers panic on failure")]
-
 use serde_json::Value;
 
 fn crds() -> Vec<Value> {

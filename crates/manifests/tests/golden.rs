@@ -1,8 +1,6 @@
 //! Snapshots of the objects built from examples/shop.yaml. Run with `UPDATE_EXPECT=1` to update
 //! them, then review the diff.
 
-#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
-
 use api::MySQLCluster;
 use expect_test::{ExpectFile, expect_file};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;

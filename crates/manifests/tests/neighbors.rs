@@ -1,7 +1,5 @@
 //! Tests labels and server IDs against what other MySQL operators and charts select and parse.
 
-#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
-
 use std::collections::BTreeSet;
 
 use manifests::backup::{self, ArchiverMode, BackupRequest};

@@ -1,15 +1,11 @@
 //! Tests that `validate` rejects the same specs as the CRD rules and the admission policy.
 
-#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
-
-mod config;
-
 use api::MySQLCluster;
 use manifests::{resolve_config, validate};
 use serde::Deserialize;
 use std::path::PathBuf;
 
-fn with_spec(lines: &str) -> MySQLCluster {
+pub(crate) fn with_spec(lines: &str) -> MySQLCluster {
     let text = format!(
         "metadata: {{name: shop, namespace: db, uid: u}}\nspec:\n  image: mysql:9.7\n  storage: {{size: 1Gi}}\n{lines}"
     );

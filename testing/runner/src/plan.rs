@@ -9,15 +9,7 @@ use super::tier::{Machine, Scope, Tier};
 type Filters = &'static [&'static str];
 
 /// The integration tests of `gtid` and `core`, which compile without the Kubernetes client.
-const CORE_TARGETS: Filters = &[
-    "algebra",
-    "forms",
-    "conditions",
-    "convergence",
-    "disruption",
-    "messages",
-    "scenarios",
-];
+const CORE_TARGETS: Filters = &["sets", "decisions"];
 /// The slowest target of plain `cargo test`, and its tests in the default run.
 const OPERATOR_LOOP: &str = "operator_loop";
 const DEFAULT_LOOP_TESTS: Filters = &["clusters::"];

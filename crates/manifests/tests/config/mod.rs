@@ -1,6 +1,6 @@
 //! From `spec.config`, `spec.components` and an option file to the generated my.cnf.
 
-use super::with_spec;
+use crate::validate::with_spec;
 use manifests::{my_cnf, parse_user_config, resolve_config, validate};
 use proptest::proptest;
 

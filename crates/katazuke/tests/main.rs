@@ -1,0 +1,9 @@
+//! The integration tests of the program and its public interfaces, in one program.
+
+#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
+
+mod argo_cd;
+mod compat;
+mod explain;
+mod layers;
+mod search;
