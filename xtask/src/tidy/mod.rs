@@ -10,13 +10,11 @@ mod portability;
 mod resource_names;
 mod runbooks;
 mod sources;
-mod table;
+mod test_programs;
 mod tree;
 
 use std::path::{Path, PathBuf};
 
-pub use dependencies::{WorkspaceCrate, workspace_crates};
-pub use table::{DependencyRule, TableError, parse_table};
 pub use tree::{SourceTree, TreeError};
 
 /// A rule violation and its location.
@@ -54,8 +52,6 @@ impl std::fmt::Display for Finding {
 pub enum TidyError {
     #[error("failed to read the tree")]
     Tree(#[from] TreeError),
-    #[error("failed to read the dependency table of ARCHITECTURE.md")]
-    Table(#[from] TableError),
     #[error("failed to check the generated files")]
     Generate(#[from] crate::generate::GenerateError),
     #[error("`cargo metadata` failed")]
@@ -65,13 +61,17 @@ pub enum TidyError {
 /// Runs all checks on the repository at `root`.
 pub fn tidy(root: &Path) -> Result<Vec<Finding>, TidyError> {
     let tree = SourceTree::read(root)?;
-    let mut findings = dependency_findings(root, &tree)?;
+    let metadata = cargo_metadata::MetadataCommand::new()
+        .manifest_path(root.join("Cargo.toml"))
+        .exec()?;
+    let mut findings = dependencies::check(&metadata);
     findings.extend(lint::check_core_clippy_config(&tree));
     for file in tree.text_files() {
         findings.extend(portability::check(file));
         findings.extend(resource_names::check(file));
         if file.is_rust() {
             findings.extend(sources::check(file));
+            findings.extend(test_programs::check(file, &tree));
         }
         if file.is_markdown() {
             findings.extend(links::check(file, &tree));
@@ -88,13 +88,4 @@ pub fn tidy(root: &Path) -> Result<Vec<Finding>, TidyError> {
     );
     findings.sort();
     Ok(findings)
-}
-
-fn dependency_findings(root: &Path, tree: &SourceTree) -> Result<Vec<Finding>, TidyError> {
-    let page = tree.text(Path::new(dependencies::PAGE))?;
-    let rows = parse_table(page)?;
-    let metadata = cargo_metadata::MetadataCommand::new()
-        .manifest_path(root.join("Cargo.toml"))
-        .exec()?;
-    Ok(dependencies::check(&rows, &workspace_crates(&metadata)))
 }
