@@ -2,7 +2,6 @@
 
 pub mod bench;
 pub mod dist;
-pub mod fuzz;
 pub mod generate;
 pub mod mutants;
 pub mod tidy;

@@ -33,8 +33,6 @@ enum Task {
     Mutants(commands::mutants::Arguments),
     /// Kill the operator before and after every one of its calls.
     Crashes(commands::crashes::Arguments),
-    /// Fuzz a parser.
-    Fuzz(commands::fuzz::Arguments),
     /// Check style, dependencies, links and generated files.
     Tidy,
     /// Regenerate manifests and reference pages.
@@ -76,7 +74,6 @@ fn main() -> ExitCode {
         Task::E2e(arguments) => commands::e2e::run(&arguments),
         Task::Soak(arguments) => commands::soak::run(&arguments),
         Task::Bench(arguments) => commands::bench::run(&arguments),
-        Task::Fuzz(arguments) => Ok(commands::fuzz::run(&arguments)),
         Task::Tidy => commands::tidy::run(),
         Task::Workload(command) => commands::workload::run(command),
         Task::StaleApi(arguments) => commands::stale_api::run(&arguments),

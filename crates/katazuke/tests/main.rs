@@ -6,4 +6,5 @@ mod argo_cd;
 mod compat;
 mod explain;
 mod layers;
+mod mutated_inputs;
 mod search;

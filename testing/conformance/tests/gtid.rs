@@ -138,7 +138,7 @@ impl ReferenceServer {
 }
 
 /// The same texts in every run; others by `PROPTEST_RNG_SEED`, and without end
-/// by `cargo xtask fuzz gtid`.
+/// by `crates/katazuke/tests/mutated_inputs.rs`.
 fn runner() -> TestRunner {
     let asked = Config::default();
     let seed = match asked.rng_seed {

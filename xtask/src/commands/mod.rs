@@ -8,7 +8,6 @@ pub(crate) mod demo;
 pub(crate) mod dist;
 pub(crate) mod e2e;
 pub(crate) mod fetch;
-pub(crate) mod fuzz;
 pub(crate) mod generate;
 pub(crate) mod image;
 pub(crate) mod mutants;
