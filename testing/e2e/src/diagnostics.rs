@@ -96,7 +96,7 @@ pub(crate) fn plugin_directory() -> PathBuf {
     let folder = image::binary_dir(BuildProfile::Debug);
     assert!(
         folder.join(PLUGIN).exists(),
-        "the plugin is not built: cargo build -p {PLUGIN}"
+        "the plugin is not built: cargo build --workspace --bin {PLUGIN}"
     );
     folder
 }

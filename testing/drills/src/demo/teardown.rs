@@ -116,7 +116,7 @@ The cluster is still running. Commands to try in a root shell (docs/guide/demo.m
 kubectl    export KUBECONFIG={kubeconfig}
            kubectl --namespace {namespace} get mysqlclusters.mysql.katazuke.dev {name} --watch
            (if kubectl is not installed: cargo xtask cluster kubectl …)
-plugin     cargo build --package kubectl-katazuke; export PATH=\"$PATH:{programs}\"
+plugin     cargo build --workspace --bin kubectl-katazuke; export PATH=\"$PATH:{programs}\"
            kubectl katazuke status {name} --namespace {namespace}
 MySQL      password=$(kubectl --namespace {namespace} get secret {secret} --output jsonpath='{{.data.password}}' | base64 --decode)
            kubectl --namespace {namespace} exec --stdin --tty {instance} --container mysqld -- \\
