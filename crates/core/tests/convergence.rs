@@ -2,12 +2,6 @@
 //! immediately. Checks convergence without loss of acknowledged writes. Races and random faults are
 //! covered by the simulator.
 
-#![expect(
-    clippy::panic,
-    clippy::wildcard_enum_match_arm,
-    reason = "tests panic on failure"
-)]
-
 use crate::world::ClusterModel;
 use katazuke_core::requests::approval::{self, ApprovalKind};
 use katazuke_core::waits::WaitTimers;

@@ -100,6 +100,7 @@ impl<'a> Sql<'a> {
         sql
     }
 
+    #[expect(clippy::len_without_is_empty, reason = "no caller needs it")]
     pub fn len(&self) -> usize {
         self.tokens.len()
     }

@@ -1,5 +1,11 @@
 //! A simple cluster model: an [`Observed`] that is updated by executing plans and advancing time.
 
+#![expect(
+    clippy::panic,
+    clippy::wildcard_enum_match_arm,
+    reason = "tests panic on failure"
+)]
+
 mod instance;
 
 use gtid::{GtidSet, Uuid};
