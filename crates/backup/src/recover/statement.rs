@@ -1,6 +1,7 @@
 //! Finds the tables whose rows a DDL statement can remove.
 
 use recovery::Name;
+use syntax::sql::{Backslash, InsertRows, Sql};
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Removal {
@@ -11,47 +12,29 @@ pub(super) enum Removal {
 }
 
 pub(super) fn parse(default_database: &str, text: &str) -> Option<Removal> {
-    let tokens = syntax::sql::tokenize_without_rows(text.as_bytes(), "").into_iter();
-    let tokens: Vec<&str> = tokens.flat_map(str::from_utf8).collect();
-    let name = |tokens: &[&str]| {
-        let (database, table) = match tokens {
-            [database, ".", table, ..] => (unquote(database), unquote(table)),
-            [table, ..] => (default_database.to_owned(), unquote(table)),
-            [] => return None,
+    let sql = Sql::parse(text.as_bytes(), Backslash::Escapes, InsertRows::Skip);
+    let name = |index| {
+        let (database, table) = if sql.is(index + 1, ".") {
+            (sql.name(index)?, sql.name(index + 2)?)
+        } else {
+            (default_database.to_owned(), sql.name(index)?)
         };
         Some(Name { database, table })
     };
-    let after = |keywords| {
-        let rest = strip(&tokens, keywords)?;
-        Some(strip(rest, "IF EXISTS").unwrap_or(rest))
-    };
-    if let Some(rest) = after("DROP DATABASE").or(after("DROP SCHEMA")) {
-        Some(Removal::DropDatabase(unquote(rest.first()?)))
-    } else if let Some(rest) = after("DROP TABLE") {
-        let names: Option<_> = rest.split(|it| *it == ",").map(name).collect();
+    let first = if sql.is(3, "EXISTS") { 4 } else { 2 };
+    if sql.is(0, "DROP") && sql.is(1, "DATABASE|SCHEMA") {
+        sql.name(first).map(Removal::DropDatabase)
+    } else if sql.is(0, "DROP") && sql.is(1, "TABLE") {
+        let starts = (first..sql.len()).filter(|it| *it == first || sql.is(it - 1, ","));
+        let names: Option<_> = starts.map(name).collect();
         names.map(Removal::DropTables)
-    } else if let Some(rest) = after("TRUNCATE TABLE").or(after("TRUNCATE")) {
-        name(rest).map(Removal::Truncate)
+    } else if sql.is(0, "TRUNCATE") {
+        name(if sql.is(1, "TABLE") { 2 } else { 1 }).map(Removal::Truncate)
+    } else if sql.is(0, "ALTER") && sql.is(1, "TABLE") {
+        name(2).map(Removal::Alter)
     } else {
-        name(after("ALTER TABLE")?).map(Removal::Alter)
+        None
     }
-}
-
-fn strip<'a>(mut tokens: &'a [&'a str], keywords: &str) -> Option<&'a [&'a str]> {
-    for keyword in keywords.split(' ') {
-        tokens
-            .split_off_first()
-            .filter(|it| it.eq_ignore_ascii_case(keyword))?;
-    }
-    Some(tokens)
-}
-
-fn unquote(token: &str) -> String {
-    let unquoted = ["`", "\""].into_iter().find_map(|quote| {
-        let inner = token.strip_prefix(quote)?.strip_suffix(quote)?;
-        Some(inner.replace(&quote.repeat(2), quote))
-    });
-    unquoted.unwrap_or_else(|| token.to_owned())
 }
 
 #[cfg(test)]

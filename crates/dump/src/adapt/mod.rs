@@ -198,7 +198,7 @@ impl<'a, R: BufRead> Adapter<'a, R> {
             (2..sql.len()).find(|index| sql.is(index - 2, "sql_mode") && sql.is(index - 1, "="))
         {
             let text = sql.value(value).to_ascii_uppercase();
-            self.reader.backslash = Backslash::in_mode(&text);
+            self.reader.backslash = Backslash::in_client(&text);
             // A default of MySQL 5.7 that later versions reject.
             let (removed, kept): (Vec<_>, Vec<_>) = text
                 .split(',')

@@ -1,6 +1,8 @@
 //! Classifies and redacts a statement that the binary log holds as text. Such a statement has no
 //! list of tables, so every name in it counts as a table.
 
+use syntax::sql::{Backslash, InsertRows, Sql};
+
 use super::{Kind, TablePattern};
 
 /// Bounds the memory for tokens.
@@ -9,55 +11,49 @@ const SHOWN_BYTES_MAX: usize = 400;
 
 pub struct Statement<'a> {
     default_database: &'a str,
-    tokens: Vec<&'a str>,
+    sql: Sql<'a>,
     is_partly_examined: bool,
 }
 
 impl<'a> Statement<'a> {
     pub fn parse(default_database: &'a str, text: &'a str) -> Self {
         let examined = &text[..text.floor_char_boundary(EXAMINED_BYTES_MAX)];
-        // The rest of an INSERT is data, and tables that it only reads.
-        let tokens = syntax::sql::tokenize_without_rows(examined.as_bytes(), "").into_iter();
         Self {
             default_database,
-            tokens: tokens.flat_map(str::from_utf8).collect(),
+            // The rest of an INSERT is data, and tables that it only reads.
+            sql: Sql::parse(examined.as_bytes(), Backslash::Escapes, InsertRows::Skip),
             is_partly_examined: examined.len() < text.len(),
         }
     }
 
-    /// Whether the token is one of the `keywords`, which are separated by `|`.
-    fn is(&self, index: usize, keywords: &str) -> bool {
-        let token = self.tokens.get(index).copied().unwrap_or_default();
-        keywords.split('|').any(|it| token.eq_ignore_ascii_case(it))
-    }
-
     fn has(&self, keywords: &str) -> bool {
-        self.is_partly_examined || (0..self.tokens.len()).any(|index| self.is(index, keywords))
+        self.is_partly_examined || self.sql.find(keywords).is_some()
     }
 
     /// Whether an ALTER drops a column, a partition or a tablespace.
     fn drops_data(&self) -> bool {
         const HARMLESS: &str = "INDEX|KEY|PRIMARY|FOREIGN|CHECK|CONSTRAINT|DEFAULT";
-        let drops = |index| self.is(index, "DROP") && !self.is(index + 1, HARMLESS);
-        self.has("DISCARD") || (0..self.tokens.len()).any(drops)
+        let drops = |index| self.sql.is(index, "DROP") && !self.sql.is(index + 1, HARMLESS);
+        self.has("DISCARD") || (0..self.sql.len()).any(drops)
     }
 
     pub(crate) fn kinds(&self) -> Vec<Kind> {
-        let verb = self.tokens.first().copied().unwrap_or_default();
-        match verb.to_ascii_uppercase().as_str() {
+        match self.sql.token(0).to_ascii_uppercase().as_slice() {
             // It may have ON DUPLICATE KEY UPDATE.
-            "INSERT" => vec![Kind::Insert, Kind::Update],
-            "UPDATE" => vec![Kind::Update],
-            "DELETE" => vec![Kind::Delete],
-            "REPLACE" | "LOAD" | "WITH" | "SELECT" => {
+            b"INSERT" => vec![Kind::Insert, Kind::Update],
+            b"UPDATE" => vec![Kind::Update],
+            b"DELETE" => vec![Kind::Delete],
+            b"REPLACE" | b"LOAD" | b"WITH" | b"SELECT" => {
                 vec![Kind::Insert, Kind::Update, Kind::Delete]
             }
-            "CREATE" => vec![Kind::Ddl, Kind::Create],
-            "DROP" if self.is(1, "INDEX") => vec![Kind::Ddl, Kind::Alter],
-            "DROP" if self.is(1, "TABLE|TABLES|DATABASE|SCHEMA") => vec![Kind::Ddl, Kind::Drop],
-            "TRUNCATE" => vec![Kind::Ddl, Kind::Truncate],
-            "RENAME" => vec![Kind::Ddl, Kind::Rename],
-            "ALTER" => {
+            b"CREATE" => vec![Kind::Ddl, Kind::Create],
+            b"DROP" if self.sql.is(1, "INDEX") => vec![Kind::Ddl, Kind::Alter],
+            b"DROP" if self.sql.is(1, "TABLE|TABLES|DATABASE|SCHEMA") => {
+                vec![Kind::Ddl, Kind::Drop]
+            }
+            b"TRUNCATE" => vec![Kind::Ddl, Kind::Truncate],
+            b"RENAME" => vec![Kind::Ddl, Kind::Rename],
+            b"ALTER" => {
                 let mut kinds = vec![Kind::Ddl, Kind::Alter];
                 kinds.extend(self.drops_data().then_some(Kind::Drop));
                 kinds.extend(self.has("TRUNCATE").then_some(Kind::Truncate));
@@ -72,27 +68,26 @@ impl<'a> Statement<'a> {
     pub fn may_change_rows(&self, database: &str, table: &str) -> bool {
         let is_harmless = |it: &Kind| matches!(it, Kind::Ddl | Kind::Create | Kind::Alter);
         let pattern = TablePattern::of(database, table);
-        let redefines = self.is(0, "ALTER")
-            && self.is(1, "TABLE")
+        let redefines = self.sql.is(0, "ALTER")
+            && self.sql.is(1, "TABLE")
             && self.has("MODIFY|CHANGE|CONVERT|FIRST|AFTER|REFERENCES");
         if (!redefines && self.kinds().iter().all(is_harmless)) || !self.may_affect(&pattern) {
             return false;
         }
-        let moves = |it| self.is(it, "RENAME|EXCHANGE") && !self.is(it + 1, "INDEX|KEY");
-        if !self.is(0, "ALTER") || (0..self.tokens.len()).any(moves) {
+        let moves = |it| self.sql.is(it, "RENAME|EXCHANGE") && !self.sql.is(it + 1, "INDEX|KEY");
+        if !self.sql.is(0, "ALTER") || (0..self.sql.len()).any(moves) {
             return true;
         }
         // The names after the altered table are those of columns, indexes and parent tables.
-        let length = if self.is(3, ".") { 5 } else { 3 };
-        let tokens = self.tokens.iter().take(length).copied().collect();
+        let length = if self.sql.is(3, ".") { 5 } else { 3 };
         (redefines || self.drops_data() || self.has("TRUNCATE"))
-            && Self { tokens, ..*self }.may_affect(&pattern)
+            && self.may_affect_within(length, &pattern)
     }
 
     /// Whether an ALTER TABLE keeps the rows, and the types and positions of the first columns.
     pub fn alters_only_columns_after(&self, first: &[String]) -> bool {
-        let mut names = self.tokens.iter().skip(3).filter_map(|it| identifier(it));
-        self.is(0, "ALTER")
+        let mut names = (3..self.sql.len()).filter_map(|index| self.sql.name(index));
+        self.sql.is(0, "ALTER")
             && !self.has("FIRST|CONVERT|RENAME|PARTITION|DISCARD")
             && !names.any(|name| {
                 first
@@ -102,20 +97,25 @@ impl<'a> Statement<'a> {
     }
 
     pub(crate) fn may_affect(&self, pattern: &TablePattern) -> bool {
+        self.may_affect_within(self.sql.len(), pattern)
+    }
+
+    /// Examines only the names among the first `length` tokens.
+    fn may_affect_within(&self, length: usize, pattern: &TablePattern) -> bool {
         // A logged SELECT calls a stored function, which can change any table.
-        if self.is_partly_examined || self.is(0, "SELECT") {
+        if self.is_partly_examined || self.sql.is(0, "SELECT") {
             return true;
         }
-        let name = |index: usize| identifier(self.tokens.get(index)?);
-        let mut positions = 1..self.tokens.len();
-        if self.is(1, "DATABASE|SCHEMA") {
+        let name = |index| self.sql.name(index);
+        let mut positions = 1..length;
+        if self.sql.is(1, "DATABASE|SCHEMA") {
             let is_named = |index| name(index).is_some_and(|it| pattern.matches_database(&it));
-            return self.is(0, "DROP") && positions.any(is_named);
+            return self.sql.is(0, "DROP") && positions.any(is_named);
         }
         // CREATE USER does not affect a table that is named user.
         !self.is_about_accounts()
             && positions.any(|index| {
-                let qualifier = index.checked_sub(2).filter(|it| self.is(it + 1, "."));
+                let qualifier = index.checked_sub(2).filter(|it| self.sql.is(it + 1, "."));
                 let qualifier = qualifier.and_then(name);
                 let database = qualifier.as_deref().unwrap_or(self.default_database);
                 name(index).is_some_and(|table| pattern.matches(database, &table))
@@ -123,33 +123,32 @@ impl<'a> Statement<'a> {
     }
 
     fn is_about_accounts(&self) -> bool {
-        self.is(0, "GRANT|REVOKE|SET")
-            || (self.is(0, "CREATE|ALTER|DROP|RENAME") && self.is(1, "USER|ROLE"))
+        self.sql.is(0, "GRANT|REVOKE|SET")
+            || (self.sql.is(0, "CREATE|ALTER|DROP|RENAME") && self.sql.is(1, "USER|ROLE"))
     }
 
     /// The start of the statement, without comments and string values. Any of them can hold a
     /// password, such as that of a FEDERATED table or in the body of a procedure.
     pub fn redacted(&self) -> String {
+        let text = |index| String::from_utf8_lossy(self.sql.token(index));
         if self.is_about_accounts() {
-            let words = if self.is(1, "USER|ROLE|PASSWORD") {
-                2
+            return if self.sql.is(1, "USER|ROLE|PASSWORD") {
+                format!("{} {} (redacted)", text(0), text(1))
             } else {
-                1
+                format!("{} (redacted)", text(0))
             };
-            return format!("{} (redacted)", self.tokens[..words].join(" "));
         }
         // These statements have no strings, so double quotes enclose a name (ANSI_QUOTES).
-        let has_only_names = self.is(0, "DROP|TRUNCATE|RENAME");
+        let has_only_names = self.sql.is(0, "DROP|TRUNCATE|RENAME");
         let mut shown = String::new();
-        let mut previous_end = None;
-        for token in &self.tokens {
-            if previous_end.is_some_and(|end| end != token.as_ptr()) {
+        for index in 0..self.sql.len() {
+            if self.sql.follows_separator(index) {
                 shown.push(' ');
             }
-            previous_end = Some(token.as_bytes().as_ptr_range().end);
+            let token = text(index);
             let is_value =
                 !has_only_names && (token.starts_with(['\'', '"', '$']) || token.starts_with("0x"));
-            shown.push_str(if is_value { "'?'" } else { token });
+            shown.push_str(if is_value { "'?'" } else { &token });
             // Where a string with a backslash ends depends on sql_mode and the character set. A
             // dollar sign starts the body of a JavaScript routine.
             let has_unknown_end = is_value && (token.contains('\\') || token.starts_with('$'));
@@ -158,16 +157,6 @@ impl<'a> Statement<'a> {
             }
         }
         shown
-    }
-}
-
-fn identifier(token: &str) -> Option<String> {
-    match token.split_at_checked(1) {
-        Some((quote @ ("`" | "\""), rest)) => {
-            Some(rest.strip_suffix(quote)?.replace(&quote.repeat(2), quote))
-        }
-        Some(("'", _)) => None,
-        Some(_) | None => Some(token.to_owned()),
     }
 }
 

@@ -57,13 +57,10 @@ impl FromStr for TablePattern {
 /// wildcard, which would find nothing.
 fn split_name(text: &str) -> Option<(Option<String>, &str)> {
     let text = text.trim();
-    if let Some(quote @ ("`" | "\"")) = text.get(..1) {
-        let length = syntax::sql::tokenize(text.as_bytes(), "NO_BACKSLASH_ESCAPES")
-            .first()?
-            .len();
-        let name = text[1..length].strip_suffix(quote)?;
-        let name = name.replace(&quote.repeat(2), quote).to_lowercase();
-        return (!name.is_empty()).then_some((Some(name), text[length..].trim()));
+    if text.starts_with(['`', '"']) {
+        let token = syntax::sql::tokens(text, "ANSI_QUOTES").next()?;
+        let name = syntax::sql::unquote_name(token)?.to_lowercase();
+        return (!name.is_empty()).then_some((Some(name), text[token.len()..].trim()));
     }
     let (name, rest) = text.split_at(text.find('.').unwrap_or(text.len()));
     match name.trim() {
@@ -86,6 +83,6 @@ pub(crate) fn quote(name: &str) -> String {
     if name.chars().all(|c| c.is_alphanumeric() || c == '_') {
         name.to_owned()
     } else {
-        format!("`{}`", name.replace('`', "``"))
+        syntax::quote::identifier(name)
     }
 }

@@ -1,6 +1,7 @@
 //! Recognizes the DDL whose result each server computes for itself, and the renaming of tables.
 
-use crate::sql::stored_programs::tokens;
+use syntax::sql::{tokens, unquote_name};
+
 use crate::volume::binlog::statements::Statement;
 
 /// Bits of `sql_mode`.
@@ -152,12 +153,7 @@ impl Parser<'_> {
 
     fn identifier(&self, token: &str) -> Option<String> {
         let start = token.as_ptr().addr() - self.lower.as_ptr().addr();
-        let original = self.text.get(start..start + token.len())?;
-        let unquoted = ["`", "\""].into_iter().find_map(|quote| {
-            let inner = original.strip_prefix(quote)?.strip_suffix(quote)?;
-            Some(inner.replace(&quote.repeat(2), quote))
-        });
-        let name = unquoted.unwrap_or_else(|| original.to_owned());
+        let name = unquote_name(self.text.get(start..start + token.len())?)?;
         Some(match self.case {
             NameCase::Preserved => name,
             NameCase::Lower => name.to_lowercase(),

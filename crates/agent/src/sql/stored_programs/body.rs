@@ -4,8 +4,9 @@
 //! only selects the programs whose exact definition is judged. Words must be in lower case. Dynamic
 //! SQL is left to the proxy, which closes a session that has run any.
 
+use syntax::sql::{skip_separators, words};
+
 use super::row_counts::reads_callers_counts;
-use super::tokens::{skip_gap, words};
 
 const QUOTES: [char; 2] = ['`', '"'];
 /// The objects in `information_schema` and `sys` that describe connections, except `ps_*thread*`.
@@ -145,7 +146,7 @@ pub(super) fn qualifiers(body: &str) -> impl Iterator<Item = &str> {
     let quotes = body.match_indices(QUOTES);
     let quoted = quotes.map(|(at, _)| (qualifier_of(&body[..at]), &body[at + 1..]));
     let names = words(body).chain(quoted);
-    names.filter_map(|(name, rest)| skip_gap(rest).starts_with('.').then_some(name))
+    names.filter_map(|(name, rest)| skip_separators(rest).starts_with('.').then_some(name))
 }
 
 /// The part of a name after its last quote, which is the same in every way of quoting it.
@@ -155,7 +156,8 @@ pub(super) fn qualifier_of(schema: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tokens::tokens;
+    use syntax::sql::tokens;
+
     use super::*;
 
     #[test]

@@ -6,7 +6,6 @@ mod objects;
 mod reach;
 mod row_counts;
 mod stamp;
-mod tokens;
 
 use std::{borrow::Cow, time::Duration};
 
@@ -16,7 +15,6 @@ use super::session::{Session, SqlError};
 pub(crate) use objects::{PROGRAM_QUERIES, TABLE_QUERIES, scan};
 pub(crate) use reach::{Grants, Observers};
 pub(crate) use stamp::{Stamp, Statements};
-pub(crate) use tokens::tokens;
 
 const SCAN_TIMEOUT: Duration = Duration::from_mins(10);
 

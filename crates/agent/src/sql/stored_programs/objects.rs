@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use mysql_async::Row;
+use syntax::sql::tokens;
 
 use super::reach::{Observers, Pattern};
-use super::tokens::tokens;
 use super::{SCAN_TIMEOUT, body, text};
 use crate::sql::quote::identifier;
 use crate::sql::session::{Session, SqlError};

@@ -100,7 +100,8 @@ impl Flow {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tokens::tokens;
+    use syntax::sql::tokens;
+
     use super::*;
 
     #[test]

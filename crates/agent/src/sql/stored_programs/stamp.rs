@@ -7,7 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::tokens::{skip_gap, words};
+use syntax::sql::{skip_separators, words};
+
 use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError, first_text, variables_of};
 
 /// The counters come first, so that a counted statement has either ended or is listed.
@@ -104,7 +105,7 @@ impl Stamp {
 
 /// The words of a statement that changes definitions or accounts. Empty if they are unknown.
 fn definition_words(statement: &str) -> Option<Vec<String>> {
-    let code = skip_gap(statement);
+    let code = skip_separators(statement);
     let verbs = [
         "create", "alter", "drop", "rename", "grant", "revoke", "flush",
     ];

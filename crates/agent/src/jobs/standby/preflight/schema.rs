@@ -129,11 +129,7 @@ pub(super) struct Missing {
 
 /// Examines the result of `SHOW CREATE TABLE`, in which all names are quoted.
 pub(super) fn table_defects(definition: &str, missing: &Missing) -> BTreeSet<Defect> {
-    let tokens: Vec<&str> = syntax::sql::tokenize(definition.as_bytes(), "")
-        .into_iter()
-        .map(str::from_utf8)
-        .map(Result::unwrap_or_default)
-        .collect();
+    let tokens: Vec<&str> = syntax::sql::tokens(definition, "").collect();
     let is_in = |names: &[String], name: &str| names.iter().any(|it| it == name.trim_matches('`'));
     let defects = (0..tokens.len()).filter_map(|index| match tokens[index..] {
         ["ENCRYPTION", "=", "'Y'" | "'y'" | "'KEYRING'", ..] => Some(Defect::Encryption),
