@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use syntax::quote;
+use syntax::{grants, quote};
 
 use crate::objects::{self, Aspect, Objects};
 use crate::report::{Difference, Findings, Lockout, printable};
@@ -296,10 +296,7 @@ fn account(row: &Row) -> String {
 
 /// Returns the global privileges of the connection's account, including those of its active roles.
 pub(crate) async fn global_privileges(server: &mut Server) -> Result<BTreeSet<String>, Error> {
-    let grants = server.query_texts("SHOW GRANTS").await?;
-    let lists = grants.iter().filter_map(|grant| {
-        let (list, _) = grant.strip_prefix("GRANT ")?.split_once(" ON *.* TO ")?;
-        Some(list.split(',').map(|it| it.trim().to_owned()))
-    });
+    let lines = server.query_texts("SHOW GRANTS").await?;
+    let lists = lines.iter().map(|it| grants::global_privileges(it));
     Ok(lists.flatten().collect())
 }

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use syntax::grants::Line;
 use wire::sql_object::DATABASE_PRIVILEGES;
 
 use super::Rejection;
@@ -75,34 +76,35 @@ impl Privileges {
         Ok(actual)
     }
 
-    /// Adds a line of `SHOW GRANTS`. All names in it are quoted, so none can be taken for a keyword.
+    /// Adds a line of `SHOW GRANTS`.
     pub(super) fn add_line(&mut self, line: &[u8]) -> Option<()> {
-        let tokens = syntax::sql::tokenize(line, "").into_iter();
-        let tokens: Vec<&str> = tokens
-            .map(|it| str::from_utf8(it).ok())
-            .collect::<Option<_>>()?;
-        let grant = match tokens.as_slice() {
-            ["GRANT", grant @ ..] => grant,
-            // A partial revoke ends with the global privilege that it restricts.
-            ["REVOKE", ..] => return Some(()),
-            _ => return None,
-        };
-        let (granted, grantee) = split_at_token(grant, "TO")?;
-        let Some((list, object)) = split_at_token(granted, "ON") else {
-            // The line lists roles.
+        let line = Line::parse(str::from_utf8(line).ok()?)?;
+        // A partial revoke ends with the global privilege that it restricts.
+        let Line::Grant {
+            privileges,
+            object,
+            has_grant_option,
+        } = line
+        else {
             return Some(());
         };
-        let clause = match object {
-            [kind @ ("FUNCTION" | "PROCEDURE" | "LIBRARY"), name @ ..] => {
-                format!(" ON {kind} {}", name.concat())
+        let clause = format!(" ON {object}");
+        for privilege in &privileges {
+            match privilege.as_str() {
+                "USAGE" => {}
+                // MySQL itself lists global privileges one by one.
+                "ALL PRIVILEGES" => {
+                    for privilege in DATABASE_PRIVILEGES {
+                        if object.ends_with('*') || !DATABASE_ONLY_PRIVILEGES.contains(&privilege) {
+                            self.insert(&clause, privilege);
+                        }
+                    }
+                }
+                privilege => self.insert(&clause, privilege),
             }
-            name => format!(" ON {}", name.concat()),
-        };
-        for privilege in parse_list(list, object) {
-            self.insert(&clause, &privilege);
         }
         // The grant option of PROXY cannot be revoked separately.
-        if grantee.ends_with(&["GRANT", "OPTION"]) && list != ["PROXY"] {
+        if has_grant_option && privileges != ["PROXY"] {
             self.insert(&clause, GRANT_OPTION);
         }
         Some(())
@@ -141,43 +143,4 @@ impl Privileges {
         });
         grants.chain(revokes).collect()
     }
-}
-
-fn split_at_token<'a>(
-    tokens: &'a [&'a str],
-    separator: &str,
-) -> Option<(&'a [&'a str], &'a [&'a str])> {
-    let index = tokens.iter().position(|it| *it == separator)?;
-    Some((&tokens[..index], &tokens[index + 1..]))
-}
-
-/// Expands `ALL PRIVILEGES` and lists of columns. MySQL itself lists global privileges one by one.
-fn parse_list(list: &[&str], object: &[&str]) -> Vec<String> {
-    let mut privileges = Vec::new();
-    let mut is_in_columns = false;
-    let items = list.split(|token| {
-        is_in_columns = *token == "(" || (is_in_columns && *token != ")");
-        *token == "," && !is_in_columns
-    });
-    for item in items {
-        match item {
-            ["USAGE"] => {}
-            ["ALL", "PRIVILEGES"] => {
-                let applies =
-                    |it: &&str| object.ends_with(&["*"]) || !DATABASE_ONLY_PRIVILEGES.contains(it);
-                privileges.extend(
-                    DATABASE_PRIVILEGES
-                        .into_iter()
-                        .filter(applies)
-                        .map(str::to_owned),
-                );
-            }
-            [privilege, "(", columns @ .., ")"] => {
-                let columns = columns.iter().filter(|it| **it != ",");
-                privileges.extend(columns.map(|column| format!("{privilege} ({column})")));
-            }
-            words => privileges.push(words.join(" ")),
-        }
-    }
-    privileges
 }

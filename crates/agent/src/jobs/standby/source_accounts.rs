@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use super::preflight::global_privileges;
+use syntax::grants::global_privileges;
+
 use super::source::SourceSession;
 use crate::error::CommandError;
 use crate::sql::accounts::{ADMIN_USER, AGENT_USER, READER_USER, is_replication_account};

@@ -11,6 +11,7 @@ pub(crate) mod warnings;
 use std::collections::{BTreeMap, BTreeSet};
 
 use gtid::GtidSet;
+use syntax::grants::{Line, global_privileges};
 use syntax::system_databases::SYSTEM_DATABASES;
 use wire::{
     source::{SeedMethod, SourceConfig},
@@ -418,24 +419,18 @@ pub(crate) fn history_obstacle(
     })
 }
 
-/// Parses a line of `SHOW GRANTS`. Only grants on `*.*` yield privileges.
-pub(crate) fn global_privileges(grant: &str) -> Vec<String> {
-    let list = grant
-        .strip_prefix("GRANT ")
-        .and_then(|it| it.split_once(" ON *.* TO "));
-    // A quote belongs to the name of an object or role that merely contains those words.
-    let list = list.map(|(list, _)| list).filter(|it| !it.contains('`'));
-    let names = list.into_iter().flat_map(|list| list.split(','));
-    names.map(|name| name.trim().to_owned()).collect()
-}
-
 /// Parses a line of `SHOW GRANTS`. Managed services restrict their system databases.
 fn hidden_database(grant: &str) -> Option<String> {
-    let (list, rest) = grant.strip_prefix("REVOKE ")?.split_once(" ON `")?;
-    let (database, _) = rest.split_once("`.* FROM ")?;
-    let is_needed = |it: &str| it == "SELECT" || DUMP_PRIVILEGES.contains(&it);
-    let is_system = SYSTEM_DATABASES.contains(&database);
-    (list.split(", ").any(is_needed) && !is_system).then(|| database.replace("``", "`"))
+    let Line::PartialRevoke {
+        privileges,
+        database,
+    } = Line::parse(grant)?
+    else {
+        return None;
+    };
+    let is_needed = |it: &String| it == "SELECT" || DUMP_PRIVILEGES.contains(&it.as_str());
+    let is_system = SYSTEM_DATABASES.contains(&database.as_str());
+    (privileges.iter().any(is_needed) && !is_system).then_some(database)
 }
 
 #[cfg(test)]

@@ -127,12 +127,6 @@ fn detects_an_unrelated_source_and_purged_binlogs() {
 }
 
 #[test]
-fn an_object_name_cannot_pose_as_a_global_grant() {
-    let grant = "GRANT SELECT ON `x, RELOAD ON *.* TO `.* TO `copy`@`%`";
-    assert_eq!(global_privileges(grant), Vec::<String>::new());
-}
-
-#[test]
 fn a_logical_copy_only_recommends_reload_but_needs_every_database() {
     let mut facts = source("8.0.40", &DUMP.replace("RELOAD, ", ""));
     let grants = [

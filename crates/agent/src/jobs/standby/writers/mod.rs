@@ -4,9 +4,9 @@ mod accounts;
 
 use std::collections::BTreeSet;
 
+use syntax::grants::global_privileges;
 use wire::source::Writers;
 
-use super::preflight::global_privileges;
 use super::source::SourceSession;
 use crate::error::CommandError;
 pub(super) use accounts::with_grantees;
