@@ -103,6 +103,33 @@ pub(crate) fn is_replication_account() -> String {
     format!("host='%' AND {}", is_replication_user("user"))
 }
 
+/// A condition on `user` and `host` that omits the system accounts, which differ between servers.
+pub(crate) fn user_accounts() -> String {
+    let system_users = quote::literals([
+        "mysql.sys",
+        "mysql.session",
+        "mysql.infoschema",
+        AGENT_USER,
+        ADMIN_USER,
+        READER_USER,
+        wire::backup::BACKUP_USER,
+    ]);
+    format!(
+        "user NOT IN ({system_users}) AND NOT (user='root' AND host='localhost') AND NOT ({})",
+        is_replication_account()
+    )
+}
+
+/// Selects the roles that are granted to an account, as the columns `user` and `host`.
+pub(crate) fn roles_query(user: &str, host: &str) -> String {
+    format!(
+        "SELECT from_user AS user, from_host AS host FROM mysql.role_edges \
+         WHERE to_user={} AND to_host={}",
+        quote::literal(user),
+        quote::literal(host)
+    )
+}
+
 /// Returns statements that load the grant tables without unlocking any instance except `peers`.
 pub(crate) fn reload_statements(peers: &[ReplicationAccount]) -> [String; 2] {
     // The list must not be empty.

@@ -4,6 +4,7 @@
 //! that replaces the event's body just before that statement has it run with the definer's privileges.
 
 use super::privileges::Privileges;
+use crate::sql::accounts::roles_query;
 use crate::sql::quote;
 use crate::sql::session::{Session, SqlError, column_text};
 
@@ -81,13 +82,7 @@ async fn read_grants(
     session: &mut Session,
     (user, host): &Account,
 ) -> Result<Option<Grants>, SqlError> {
-    let query = format!(
-        "SELECT from_user AS user, from_host AS host FROM mysql.role_edges \
-         WHERE to_user={} AND to_host={}",
-        quote::literal(user),
-        quote::literal(host)
-    );
-    let roles = query_accounts(session, &query).await?;
+    let roles = query_accounts(session, &roles_query(user, host)).await?;
     let mut query = format!("SHOW GRANTS FOR {}", quote::account(user, host));
     for (index, (user, host)) in roles.iter().enumerate() {
         let separator = if index == 0 { " USING " } else { ", " };

@@ -8,6 +8,7 @@ use wire::sql_object::DATABASE_PRIVILEGES;
 
 use super::Rejection;
 use super::connection::{Connection, Statement, text};
+use crate::sql::accounts::roles_query;
 use crate::sql::quote;
 
 const GRANT_OPTION: &str = "GRANT OPTION";
@@ -62,12 +63,7 @@ impl Privileges {
                 })?;
         }
         // A role of a deleted account can remain only in this table, until FLUSH PRIVILEGES.
-        let query = format!(
-            "SELECT from_user AS user, from_host AS host FROM mysql.role_edges \
-             WHERE to_user = {} AND to_host = '%'",
-            quote::literal(user)
-        );
-        for row in connection.read(operation, &query).await? {
+        for row in connection.read(operation, &roles_query(user, "%")).await? {
             actual.insert(
                 "",
                 &quote::account(&text(&row, "user"), &text(&row, "host")),

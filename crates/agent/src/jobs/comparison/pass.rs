@@ -11,7 +11,7 @@ use wire::comparison::Difference;
 use super::ledger::Ledger;
 use super::progress;
 use super::suspects::Suspect;
-use crate::jobs::standby::comparison::user_accounts;
+use crate::sql::accounts::user_accounts;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Target {

@@ -7,7 +7,7 @@ use syntax::grants::global_privileges;
 
 use super::source::SourceSession;
 use crate::error::CommandError;
-use crate::sql::accounts::{ADMIN_USER, AGENT_USER, READER_USER, is_replication_account};
+use crate::sql::accounts::user_accounts;
 use crate::sql::catalog::Catalog;
 use crate::sql::quote;
 use crate::sql::session::{Session, SqlError, column_text};
@@ -43,22 +43,11 @@ impl SourceAccounts {
         source: &mut SourceSession,
         names: &BTreeSet<[String; 2]>,
     ) -> Result<Self, CommandError> {
-        let reserved = [
-            "mysql.sys",
-            "mysql.session",
-            "mysql.infoschema",
-            AGENT_USER,
-            ADMIN_USER,
-            READER_USER,
-        ];
         let query = format!(
             "SELECT user AS user, host AS host, \
              HEX(JSON_EXTRACT(user_attributes, '$.additional_password')) AS secondary \
-             FROM mysql.user WHERE user NOT IN ({}, {}) \
-             AND NOT (user='root' AND host='localhost') AND NOT ({}) ORDER BY 1, 2",
-            quote::literals(reserved),
-            quote::literal(wire::backup::BACKUP_USER),
-            is_replication_account()
+             FROM mysql.user WHERE {} ORDER BY 1, 2",
+            user_accounts()
         );
         source
             .query("SET SESSION print_identified_with_as_hex=ON")

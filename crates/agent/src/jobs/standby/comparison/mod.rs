@@ -19,7 +19,7 @@ use super::provider::PROVIDER_USERS;
 use super::source::Source;
 use crate::jobs::comparison::digests;
 use crate::options::Options;
-use crate::sql::accounts::{ADMIN_USER, AGENT_USER, READER_USER, is_replication_account};
+use crate::sql::accounts::user_accounts;
 use crate::sql::quote;
 use crate::sql::session::{Session, column_text};
 use crate::state::running::RunningMysqld;
@@ -143,23 +143,6 @@ struct Run {
     servers: Option<Servers>,
     retry_at: Instant,
     backoff: Backoff,
-}
-
-/// A condition on `user` and `host` that omits the system accounts, which differ between servers.
-pub(crate) fn user_accounts() -> String {
-    let system_users = quote::literals([
-        "mysql.sys",
-        "mysql.session",
-        "mysql.infoschema",
-        AGENT_USER,
-        ADMIN_USER,
-        READER_USER,
-        wire::backup::BACKUP_USER,
-    ]);
-    format!(
-        "user NOT IN ({system_users}) AND NOT (user='root' AND host='localhost') AND NOT ({})",
-        is_replication_account()
-    )
 }
 
 impl Run {
