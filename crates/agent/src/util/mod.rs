@@ -29,3 +29,11 @@ pub(crate) fn list_names(names: &[String]) -> Option<String> {
         listed
     })
 }
+
+/// Lists the first `max` names for a message, and counts the others.
+pub(crate) fn list_and_count(names: &[String], max: usize) -> String {
+    match names.split_at_checked(max) {
+        Some((listed, rest @ [_, ..])) => format!("{} and {} more", listed.join(", "), rest.len()),
+        Some(_) | None => names.join(", "),
+    }
+}

@@ -11,7 +11,7 @@ use crate::sql::accounts::kill_connection;
 use crate::sql::session::{Session, SqlError, column_text, first_text};
 use crate::state::notices::Notices;
 use crate::state::running::RunningMysqld;
-use crate::util::lock;
+use crate::util::{list_and_count, lock};
 
 /// How long a statement may continue on a server that must stop now, before its session is ended.
 pub(crate) const STATEMENT_GRACE_PERIOD: Duration = Duration::from_secs(1);
@@ -65,7 +65,6 @@ impl Blocker {
 
 /// Names the oldest sessions. Their statements could contain secrets.
 pub(crate) fn describe<'a>(blockers: impl IntoIterator<Item = &'a Blocker>) -> String {
-    let mut blockers = blockers.into_iter();
     let name = |it: &Blocker| {
         let activity = if it.is_committing { "committing, " } else { "" };
         format!(
@@ -73,15 +72,8 @@ pub(crate) fn describe<'a>(blockers: impl IntoIterator<Item = &'a Blocker>) -> S
             it.session_id, it.user, it.seconds
         )
     };
-    let named: Vec<_> = blockers
-        .by_ref()
-        .take(NAMED_SESSIONS_MAX)
-        .map(name)
-        .collect();
-    match blockers.count() {
-        0 => named.join(", "),
-        more => format!("{} and {more} more", named.join(", ")),
-    }
+    let names: Vec<_> = blockers.into_iter().map(name).collect();
+    list_and_count(&names, NAMED_SESSIONS_MAX)
 }
 
 async fn current_holders(session: &mut Session) -> Result<Vec<Blocker>, SqlError> {

@@ -8,7 +8,7 @@ mod peer_status;
 use std::{
     collections::BTreeMap,
     sync::Arc,
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::{Duration, Instant},
 };
 
 use futures::future::join_all;
@@ -31,6 +31,7 @@ use crate::options::Options;
 use crate::state::Agent;
 use crate::state::published::PublishedState;
 use crate::state::record_store::RecordStore;
+use crate::util::now_seconds;
 use crate::volume::record::{AgentRecord, AutonomousResume};
 pub(crate) use peer_status::answer_peer;
 
@@ -146,12 +147,10 @@ async fn resume_writes(
 ) -> Result<(), CommandError> {
     let running = require_running(&agent.mysqld_slot)?;
     let mut context = CommandSession::acquire_for_version(revision, agent, &running).await?;
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    let at_seconds = now.map(|since| since.as_secs()).unwrap_or_default();
     agent.record_store.update(|record| {
         record.resumed = Some(AutonomousResume {
             stamp: revision,
-            at_seconds,
+            at_seconds: now_seconds(),
         });
     })?;
     access::enable_writes(&mut context, revision, k).await?;

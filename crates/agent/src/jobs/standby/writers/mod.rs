@@ -9,6 +9,7 @@ use wire::source::Writers;
 
 use super::source::SourceSession;
 use crate::error::CommandError;
+use crate::util::list_and_count;
 pub(super) use accounts::with_grantees;
 use accounts::{ACCOUNTS_QUERY, Accounts, GRANTEES_QUERY};
 
@@ -213,9 +214,6 @@ impl WriterSearch {
 fn describe(subject: &str, mut names: Vec<String>, action: &str) -> Option<String> {
     names.sort();
     names.dedup();
-    let listed = names.chunks(NAMES_MAX).next()?.join(", ");
-    Some(match names.len().saturating_sub(NAMES_MAX) {
-        0 => format!("{subject}: {listed}. {action}"),
-        rest => format!("{subject}: {listed} and {rest} more. {action}"),
-    })
+    let listed = list_and_count(&names, NAMES_MAX);
+    (!names.is_empty()).then(|| format!("{subject}: {listed}. {action}"))
 }
