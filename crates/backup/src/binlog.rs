@@ -3,67 +3,37 @@
 
 use std::io::{self, Read, Write};
 
-use gtid::{Gtid, Uuid};
+use binlog::{EventHeader, GtidEvent, HEADER_BYTES, MAGIC, has_checksums, kind, mapped_table};
+use gtid::Gtid;
 use jiff::Timestamp;
-use mysql_common::{
-    binlog::{
-        BinlogCtx,
-        consts::BinlogVersion,
-        events::{FormatDescriptionEvent, GtidEvent},
-    },
-    io::ParseBuf,
-};
 
-const MAGIC: &[u8; 4] = b"\xfebin";
-pub(crate) const HEADER_BYTES: usize = 19;
+use crate::mysqld::qualified_name;
+
 /// The limit for events that are buffered: format descriptions, rotations and GTID events.
 const SMALL_EVENT_BYTES_MAX: usize = 4096;
 /// The CRC-32 of any event that ends in its own correct CRC-32.
 pub(crate) const CRC_RESIDUE: u32 = 0x2144_df1c;
 const IGNORABLE_FLAG: u8 = 0x80;
 
-/// Event types, as numbered in the file format.
-pub(crate) mod kind {
-    pub(crate) const QUERY: u8 = 2;
-    pub(crate) const STOP: u8 = 3;
-    pub(crate) const ROTATE: u8 = 4;
-    pub(crate) const FORMAT_DESCRIPTION: u8 = 15;
-    pub(crate) const TABLE_MAP: u8 = 19;
-    pub(crate) const HEARTBEAT: u8 = 27;
-    pub(crate) const GTID: u8 = 33;
-    pub(crate) const PREVIOUS_GTIDS: u8 = 35;
-    pub(crate) const HEARTBEAT_V2: u8 = 41;
-    pub(crate) const GTID_TAGGED: u8 = 42;
-}
-
 pub(crate) fn invalid(problem: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, problem.into())
 }
 
-pub(crate) struct EventHeader(pub(crate) [u8; HEADER_BYTES]);
+pub(crate) fn body_bytes(header: &EventHeader) -> io::Result<usize> {
+    let bytes = header.body_bytes();
+    bytes.ok_or_else(|| invalid("an event is shorter than its header"))
+}
 
-impl EventHeader {
-    pub(crate) fn kind(&self) -> u8 {
-        self.0[4]
+/// Returns a buffer for the whole event, with the header filled in.
+pub(crate) fn small_event_buffer(header: &EventHeader) -> io::Result<Vec<u8>> {
+    let size = HEADER_BYTES + body_bytes(header)?;
+    if size > SMALL_EVENT_BYTES_MAX {
+        let kind = header.kind();
+        return Err(invalid(format!("an event of type {kind} has {size} bytes")));
     }
-
-    pub(crate) fn body_bytes(&self) -> io::Result<usize> {
-        let size = u32::from_le_bytes([self.0[9], self.0[10], self.0[11], self.0[12]]);
-        let body = (size as usize).checked_sub(HEADER_BYTES);
-        body.ok_or_else(|| invalid("an event is shorter than its header"))
-    }
-
-    /// Returns a buffer for the whole event, with the header filled in.
-    pub(crate) fn small_event_buffer(&self) -> io::Result<Vec<u8>> {
-        let size = HEADER_BYTES + self.body_bytes()?;
-        if size > SMALL_EVENT_BYTES_MAX {
-            let kind = self.kind();
-            return Err(invalid(format!("an event of type {kind} has {size} bytes")));
-        }
-        let mut event = self.0.to_vec();
-        event.resize(size, 0);
-        Ok(event)
-    }
+    let mut event = header.0.to_vec();
+    event.resize(size, 0);
+    Ok(event)
 }
 
 /// The start of a transaction.
@@ -79,51 +49,35 @@ pub(crate) struct Transaction {
 
 impl Transaction {
     pub(crate) fn parse(gtid_event: Vec<u8>) -> io::Result<Self> {
-        let malformed = || invalid("a transaction does not begin with a valid GTID event");
-        let (header, body) = gtid_event
-            .split_at_checked(HEADER_BYTES)
-            .ok_or_else(malformed)?;
-        // The parser does not check every length.
-        let padded = [body, &[0; 32]].concat();
-        let format = FormatDescriptionEvent::new(BinlogVersion::Version4);
-        let context = BinlogCtx::new(padded.len(), &format, header[4]);
-        let event: GtidEvent = ParseBuf(&padded).parse(context).map_err(|_| malformed())?;
-        let tag = event
-            .tag()
-            .map(|tag| tag.as_str().parse())
-            .transpose()
-            .map_err(|_| malformed())?;
-        let microseconds = i64::try_from(event.original_commit_timestamp()).ok();
-        let committed_at = microseconds.and_then(|it| Timestamp::from_microsecond(it).ok());
-        let remaining_bytes = event.tx_length().checked_sub(gtid_event.len() as u64);
-        let gtid = Gtid::new(Uuid::from_bytes(event.sid()), tag, event.gno());
-        Ok(Self {
-            gtid: gtid.ok_or_else(malformed)?,
-            committed_at: committed_at.ok_or_else(malformed)?,
-            remaining_bytes: remaining_bytes.ok_or_else(malformed)?,
-            gtid_event,
-        })
+        let parse = || {
+            let (header, body) = gtid_event.split_first_chunk()?;
+            let event = GtidEvent::parse(EventHeader(*header).kind(), body)?;
+            let commit = event.commit?;
+            let microseconds = commit.original_microseconds.try_into().ok()?;
+            Some(Self {
+                gtid: event.gtid,
+                committed_at: Timestamp::from_microsecond(microseconds).ok()?,
+                remaining_bytes: commit
+                    .transaction_bytes
+                    .checked_sub(gtid_event.len() as u64)?,
+                gtid_event,
+            })
+        };
+        parse().ok_or_else(|| invalid("a transaction does not begin with a valid GTID event"))
     }
-}
-
-/// Whether the events of a file with this format description end in a CRC-32.
-pub(crate) fn has_checksums(format_description: &[u8]) -> bool {
-    format_description.iter().nth_back(4) == Some(&1)
 }
 
 /// The start of a log file: magic number, format description and an empty Previous_gtids event,
 /// without which MySQL 8.4 rejects a relay log.
 pub(crate) fn file_preamble(format_description: &[u8]) -> Vec<u8> {
-    let mut previous = vec![0; HEADER_BYTES + 8];
-    previous[4] = kind::PREVIOUS_GTIDS;
-    previous[17] = IGNORABLE_FLAG;
-    if has_checksums(format_description) {
-        previous[9] = 31;
+    let is_checksummed = has_checksums(format_description);
+    let event_bytes = if is_checksummed { 31 } else { 27 };
+    let header = EventHeader::new(kind::PREVIOUS_GTIDS, event_bytes, IGNORABLE_FLAG);
+    let mut previous = [&header.0[..], &0_u64.to_le_bytes()].concat();
+    if is_checksummed {
         previous.extend(crc32fast::hash(&previous).to_le_bytes());
-    } else {
-        previous[9] = 27;
     }
-    [MAGIC, format_description, &previous].concat()
+    [&MAGIC, format_description, &previous].concat()
 }
 
 /// Reads the body of a segment.
@@ -136,7 +90,7 @@ impl<R: Read> LogReader<R> {
     pub(crate) fn open(mut input: R) -> io::Result<Self> {
         let mut magic = [0; 4];
         input.read_exact(&mut magic)?;
-        if magic != *MAGIC {
+        if magic != MAGIC {
             return Err(invalid("the content is not a binary log"));
         }
         let mut preamble = magic.to_vec();
@@ -177,18 +131,18 @@ impl<R: Read> LogReader<R> {
     ) -> io::Result<Option<Vec<String>>> {
         output.write_all(&transaction.gtid_event)?;
         let mut events = self.input.by_ref().take(transaction.remaining_bytes);
-        let mut header = EventHeader([0; HEADER_BYTES]);
+        let mut header = EventHeader::default();
         let mut tables = Vec::new();
         while events.limit() > 0 {
             events.read_exact(&mut header.0)?;
             output.write_all(&header.0)?;
-            let mut body = events.by_ref().take(header.body_bytes()? as u64);
+            let mut body = events.by_ref().take(body_bytes(&header)? as u64);
             if header.kind() == kind::TABLE_MAP {
                 let mut start = Vec::new();
                 let limit = SMALL_EVENT_BYTES_MAX as u64;
                 body.by_ref().take(limit).read_to_end(&mut start)?;
                 output.write_all(&start)?;
-                tables.extend(mapped_table(&start));
+                tables.extend(mapped_table(&start).map(|(schema, it)| qualified_name(schema, it)));
             }
             io::copy(&mut body, output)?;
             if body.limit() > 0 {
@@ -200,41 +154,27 @@ impl<R: Read> LogReader<R> {
     }
 }
 
-/// The table ID and flags precede two names, each with a length and a terminating zero.
-fn mapped_table(body: &[u8]) -> Option<String> {
-    let mut rest = body.get(8..)?;
-    let mut name = || {
-        let (length, text) = rest.split_first()?;
-        let (name, next) = text.split_at_checked(usize::from(*length))?;
-        rest = next.get(1..)?;
-        String::from_utf8(name.to_vec()).ok()
-    };
-    Some(crate::mysqld::qualified_name(&name()?, &name()?))
-}
-
 fn read_small_event(input: &mut impl Read) -> io::Result<Option<Vec<u8>>> {
-    let mut header = EventHeader([0; HEADER_BYTES]);
+    let mut header = EventHeader::default();
     if input.read(&mut header.0[..1])? == 0 {
         return Ok(None);
     }
     input.read_exact(&mut header.0[1..])?;
-    let mut event = header.small_event_buffer()?;
+    let mut event = small_event_buffer(&header)?;
     input.read_exact(&mut event[HEADER_BYTES..])?;
     Ok(Some(event))
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use proptest::prelude::*;
 
     use super::*;
     use crate::format::tests::seeded;
 
-    fn event(kind: u8, body: &[u8]) -> Vec<u8> {
-        let mut event = vec![0; HEADER_BYTES];
-        event[4] = kind;
-        event[9] = u8::try_from(HEADER_BYTES + body.len()).unwrap();
-        [&event, body].concat()
+    pub(crate) fn event(kind: u8, body: &[u8]) -> Vec<u8> {
+        let bytes = u32::try_from(HEADER_BYTES + body.len()).unwrap();
+        [&EventHeader::new(kind, bytes, 0).0, body].concat()
     }
 
     /// Returns a log and the offsets at which its preamble and its transactions end.

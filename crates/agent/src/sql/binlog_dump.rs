@@ -43,7 +43,7 @@ pub(crate) async fn read_until(
     Ok(None)
 }
 
-pub(crate) fn parse_witness(event: &Event) -> io::Result<Witness> {
+fn parse_witness(event: &Event) -> io::Result<Witness> {
     let event: GtidEvent = event.read_event()?;
     let tag = event
         .tag()

@@ -3,15 +3,13 @@
 
 use std::{future::Future, io, path::Path, time::Duration};
 
+use binlog::{CHECKSUM_BYTES, EventHeader, HEADER_BYTES, has_checksums, kind};
 use gtid::GtidSet;
 use tokio::time::timeout;
 
 use super::connection::DumpConnection;
 use crate::{
-    binlog::{
-        CRC_RESIDUE, EventHeader, HEADER_BYTES, Transaction, file_preamble, has_checksums, invalid,
-        kind,
-    },
+    binlog::{CRC_RESIDUE, Transaction, body_bytes, file_preamble, invalid, small_event_buffer},
     instance::Address,
     origin::Origin,
 };
@@ -106,12 +104,12 @@ impl BinlogStream {
             kind::ROTATE => {
                 let event = self.read_small_event(&header).await?;
                 let has_checksum = crc32fast::hash(&event) == CRC_RESIDUE;
-                let end = event.len() - if has_checksum { 4 } else { 0 };
+                let end = event.len() - if has_checksum { CHECKSUM_BYTES } else { 0 };
                 let name = event.get(HEADER_BYTES + 8..end).unwrap_or_default();
                 self.file_name = String::from_utf8_lossy(name).into_owned();
             }
             kind::PREVIOUS_GTIDS | kind::STOP | kind::HEARTBEAT | kind::HEARTBEAT_V2 => {
-                self.event_bytes = header.body_bytes()?;
+                self.event_bytes = body_bytes(&header)?;
                 while self.event_bytes > 0 {
                     self.read_event_chunk().await?;
                 }
@@ -142,7 +140,7 @@ impl BinlogStream {
         }
         let length = if self.event_bytes == 0 {
             let header = self.read_header().await?;
-            self.event_bytes = header.body_bytes()?;
+            self.event_bytes = body_bytes(&header)?;
             if (HEADER_BYTES + self.event_bytes) as u64 > self.transaction_bytes {
                 return Err(invalid("an event extends beyond its transaction"));
             }
@@ -169,7 +167,7 @@ impl BinlogStream {
     }
 
     async fn read_header(&mut self) -> io::Result<EventHeader> {
-        let mut header = EventHeader([0; HEADER_BYTES]);
+        let mut header = EventHeader::default();
         with_timeout(async {
             self.connection.begin_event().await?;
             self.connection.read_exact(&mut header.0).await
@@ -179,7 +177,7 @@ impl BinlogStream {
     }
 
     async fn read_small_event(&mut self, header: &EventHeader) -> io::Result<Vec<u8>> {
-        let mut event = header.small_event_buffer()?;
+        let mut event = small_event_buffer(header)?;
         with_timeout(self.connection.read_exact(&mut event[HEADER_BYTES..])).await?;
         Ok(event)
     }

@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, Read};
 
-use crate::binlog::{EventHeader, HEADER_BYTES};
+use binlog::{EventHeader, HEADER_BYTES};
 
 const BUFFER_BYTES: usize = 64 * 1024;
 
@@ -50,6 +50,11 @@ impl<R: Read> Input<R> {
         self.buffer.get(self.start - length..self.start)
     }
 
+    /// The rest of the event, or its first `limit` bytes.
+    pub(super) fn prefix(&mut self, limit: usize) -> Option<&[u8]> {
+        self.slice(self.remaining.min(limit))
+    }
+
     #[inline]
     pub(super) fn skip(&mut self, mut length: usize) -> Option<()> {
         self.remaining = self.remaining.checked_sub(length)?;
@@ -74,13 +79,7 @@ impl<R: Read> Input<R> {
 
     /// Reads a length-encoded integer.
     pub(super) fn packed_integer(&mut self) -> Option<usize> {
-        match self.integer(1)? {
-            value @ 0..=250 => Some(value),
-            252 => self.integer(2),
-            253 => self.integer(3),
-            254 => self.integer(8),
-            _ => None,
-        }
+        binlog::packed_integer(|bytes| self.integer(bytes))
     }
 
     #[inline]

@@ -2,9 +2,10 @@
 
 use std::io;
 
+use binlog::TableMap;
 use recovery::{Scope, Watch};
 
-use super::{Summary, rows::Change, table_map::TableMap};
+use super::{Summary, rows::Change};
 
 pub(crate) struct TableKeys {
     watch: Watch,

@@ -1,49 +1,29 @@
 //! Summarizes each transaction of a binary log: its tables, row counts and statements. Memory use
 //! is bounded for any size of transaction or row. mysql_common's parsers buffer whole events, so
-//! only the GTID event uses them.
+//! they are not used.
 
 mod input;
 pub(crate) mod keys;
 mod payload;
 mod query;
 mod rows;
-mod table_map;
 #[cfg(test)]
 mod tests;
 
 use std::io::{self, Read};
 
+use binlog::{CHECKSUM_BYTES, EventHeader, HEADER_BYTES, MAGIC, Query, has_checksums, kind};
 use gtid::Gtid;
 use jiff::Timestamp;
 
-use crate::binlog::{EventHeader, HEADER_BYTES, LogReader, Transaction, has_checksums, invalid};
+use crate::binlog::{LogReader, Transaction, invalid, small_event_buffer};
 use input::Input;
 use payload::PayloadReader;
-use query::{LOAD_FIELDS_BYTES, Query};
+use query::Meaning;
 use rows::{Change, RowCounter};
 
 /// The memory for the statements of one transaction.
 const STATEMENTS_BYTES_MAX: usize = 4 * 1024 * 1024;
-
-/// The event types that occur inside a transaction.
-mod kind {
-    pub(super) use crate::binlog::kind::{QUERY, TABLE_MAP};
-    pub(super) const INTVAR: u8 = 5;
-    pub(super) const APPEND_BLOCK: u8 = 9;
-    pub(super) const DELETE_FILE: u8 = 11;
-    pub(super) const RAND: u8 = 13;
-    pub(super) const USER_VAR: u8 = 14;
-    pub(super) const XID: u8 = 16;
-    pub(super) const BEGIN_LOAD_QUERY: u8 = 17;
-    pub(super) const EXECUTE_LOAD_QUERY: u8 = 18;
-    pub(super) const ROWS_QUERY: u8 = 29;
-    pub(super) const WRITE_ROWS: u8 = 30;
-    pub(super) const UPDATE_ROWS: u8 = 31;
-    pub(super) const DELETE_ROWS: u8 = 32;
-    pub(super) const XA_PREPARE: u8 = 38;
-    pub(super) const PARTIAL_UPDATE_ROWS: u8 = 39;
-    pub(super) const TRANSACTION_PAYLOAD: u8 = 40;
-}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary {
@@ -103,7 +83,7 @@ impl<R: Read> SummaryReader<R> {
         let is_checksummed = format_description(&preamble).is_some_and(has_checksums);
         Ok(Self {
             input: Input::new(source, Vec::new()),
-            checksum_bytes: if is_checksummed { 4 } else { 0 },
+            checksum_bytes: if is_checksummed { CHECKSUM_BYTES } else { 0 },
             parser: EventParser::default(),
             payloads: PayloadReader::default(),
         })
@@ -143,8 +123,8 @@ impl<R: Read> SummaryReader<R> {
     fn read_transaction(&mut self) -> io::Result<Summary> {
         let truncated = || invalid("a GTID event is truncated");
         let header = self.input.header().ok_or_else(truncated)?;
-        let mut event = header.small_event_buffer()?;
-        self.input.remaining = header.body_bytes()?;
+        let mut event = small_event_buffer(&header)?;
+        self.input.remaining = event.len() - HEADER_BYTES;
         let body = self.input.slice(self.input.remaining);
         event[HEADER_BYTES..].copy_from_slice(body.ok_or_else(truncated)?);
         let start = Transaction::parse(event)?;
@@ -168,7 +148,7 @@ impl<R: Read> SummaryReader<R> {
         let input = &mut self.input;
         while bytes > 0 {
             let header = input.header()?;
-            let body_bytes = header.body_bytes().ok()?;
+            let body_bytes = header.body_bytes()?;
             bytes = bytes.checked_sub((HEADER_BYTES + body_bytes) as u64)?;
             input.remaining = body_bytes.checked_sub(self.checksum_bytes)?;
             let decoded = match header.kind() {
@@ -185,9 +165,9 @@ impl<R: Read> SummaryReader<R> {
 
 /// The event after the magic number.
 fn format_description(preamble: &[u8]) -> Option<&[u8]> {
-    let events = preamble.get(4..)?;
+    let events = preamble.get(MAGIC.len()..)?;
     let header = EventHeader(*events.first_chunk()?);
-    events.get(..HEADER_BYTES + header.body_bytes().ok()?)
+    events.get(..HEADER_BYTES + header.body_bytes()?)
 }
 
 /// The state between the events of a transaction.
@@ -211,10 +191,11 @@ impl EventParser {
             kind::UPDATE_ROWS => self.rows.read_rows(input, Change::Update, summary),
             kind::PARTIAL_UPDATE_ROWS => self.rows.read_rows(input, Change::PartialUpdate, summary),
             kind::DELETE_ROWS => self.rows.read_rows(input, Change::Delete, summary),
-            kind::QUERY => self.add_query(Query::parse(input, 0)?, summary),
-            kind::EXECUTE_LOAD_QUERY => {
-                self.add_query(Query::parse(input, LOAD_FIELDS_BYTES)?, summary)
-            }
+            kind::QUERY => self.add_query(&Query::parse(input.prefix(query::BYTES_MAX)?)?, summary),
+            kind::EXECUTE_LOAD_QUERY => self.add_query(
+                &Query::parse_load(input.prefix(query::BYTES_MAX)?)?,
+                summary,
+            ),
             kind::XA_PREPARE => {
                 let is_one_phase = input.integer(1)? != 0;
                 summary.xa.take_if(|_| is_one_phase);
@@ -232,11 +213,11 @@ impl EventParser {
         }
     }
 
-    fn add_query(&mut self, query: Query, summary: &mut Summary) -> Option<()> {
-        match query {
-            Query::TransactionControl => {}
-            Query::Xa(phase) => summary.xa = Some(phase),
-            Query::Statement(statement) => {
+    fn add_query(&mut self, query: &Query<'_>, summary: &mut Summary) -> Option<()> {
+        match Meaning::of(query) {
+            Meaning::TransactionControl => {}
+            Meaning::Xa(phase) => summary.xa = Some(phase),
+            Meaning::Statement(statement) => {
                 self.statements_bytes +=
                     size_of::<Statement>() + statement.database.len() + statement.text.len();
                 if self.statements_bytes > STATEMENTS_BYTES_MAX {

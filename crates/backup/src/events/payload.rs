@@ -65,7 +65,7 @@ fn read_events(
 ) -> Option<()> {
     while !events.has_ended() {
         let header = events.header()?;
-        events.remaining = header.body_bytes().ok()?;
+        events.remaining = header.body_bytes()?;
         summary.is_incomplete |= parser.read(header.kind(), events, summary).is_none();
         events.skip(events.remaining)?;
     }

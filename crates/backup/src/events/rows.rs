@@ -3,11 +3,12 @@
 
 use std::io::Read;
 
+use binlog::{TABLE_ID_BYTES, TableMap, ValueSize};
+
 use super::{
     Summary, TableChanges,
     input::Input,
     keys::{KeyCollector, Values},
-    table_map::{TABLE_ID_BYTES, TableMap, ValueSize},
 };
 
 /// With the next limit, this keeps the tables of a transaction below about 20 MB.
@@ -42,7 +43,7 @@ impl RowCounter {
     }
 
     pub(super) fn read_table_map(&mut self, input: &mut Input<impl Read>) -> Option<()> {
-        let map = TableMap::parse(input)?;
+        let map = TableMap::parse(input.prefix(TableMap::PARSED_BYTES_MAX)?)?;
         self.maps.retain(|it| it.id != map.id);
         (self.maps.len() < TABLES_PER_STATEMENT_MAX).then(|| self.maps.push(map))
     }

@@ -1,6 +1,7 @@
 //! Plans restores from archives with wrong clocks. As in a copied bucket, every object is newer than
 //! the times in it.
 
+use binlog::{HEADER_BYTES, kind};
 use tempfile::TempDir;
 
 use super::{
@@ -11,7 +12,7 @@ use super::{
     },
 };
 use crate::{
-    binlog::{HEADER_BYTES, Transaction, file_preamble, kind},
+    binlog::{Transaction, file_preamble, tests::event},
     catalog::{Backup, Catalog},
     format::{
         manifest::Series,
@@ -29,13 +30,6 @@ enum Role {
     Primary,
     /// Its headers have no `last_transaction`.
     Standby,
-}
-
-fn event(kind: u8, body: &[u8]) -> Vec<u8> {
-    let mut event = vec![0; HEADER_BYTES];
-    event[4] = kind;
-    event[9] = u8::try_from(HEADER_BYTES + body.len()).unwrap();
-    [&event, body].concat()
 }
 
 fn transaction(number: u64, second: i64) -> Transaction {

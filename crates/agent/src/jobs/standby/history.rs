@@ -5,10 +5,6 @@ use std::{fs, io, path::Path, time::Duration};
 
 use gtid::{Gtid, GtidSet, Uuid};
 use katazuke_core::replication::source_history::{SourceGtids, SourceHistory, Witness};
-use mysql_async::binlog::{
-    BinlogVersion,
-    events::{Event, FormatDescriptionEvent},
-};
 use tokio::time::timeout;
 use wire::layout::BINLOG_BASENAME;
 
@@ -17,10 +13,10 @@ use super::source_state::query_gtids;
 use crate::error::{CommandError, failed_to, run_blocking};
 use crate::operations::require_running;
 use crate::options::Options;
-use crate::sql::binlog_dump::{parse_witness, read_until};
+use crate::sql::binlog_dump::read_until;
 use crate::state::Agent;
 use crate::util::lock;
-use crate::volume::binlog::last_transaction::read_last_gtid_event;
+use crate::volume::binlog::last_transaction::read_last_commit;
 use crate::volume::durable;
 use crate::volume::on_disk::read_log_index;
 
@@ -108,13 +104,9 @@ fn highest(gtids: &GtidSet) -> Option<Gtid> {
 fn last_logged(datadir: &Path, origins: &[Uuid]) -> io::Result<Option<Witness>> {
     let files = read_log_index(datadir, BINLOG_BASENAME).map_err(io::Error::other)?;
     for path in files.iter().rev() {
-        let event = read_last_gtid_event(fs::File::open(path)?, origins);
-        if let Some(bytes) = event.map_err(io::Error::other)? {
-            let mut input = bytes.as_slice();
-            let initial = FormatDescriptionEvent::new(BinlogVersion::Version4);
-            let format = Event::read(&initial, &mut input)?;
-            let format = initial.with_footer(format.footer());
-            return parse_witness(&Event::read(&format, input)?).map(Some);
+        let last = read_last_commit(fs::File::open(path)?, origins);
+        if let Some((gtid, commit)) = last.map_err(io::Error::other)? {
+            return Ok(Some(Witness::new(gtid, commit.original_microseconds)));
         }
     }
     Ok(None)

@@ -6,20 +6,17 @@ use std::{
     io::{self, Read, Write},
 };
 
-use gtid::{Gtid, GtidSet, Uuid};
+use binlog::{EventHeader, GtidEvent, HEADER_BYTES, MAGIC, kind};
+use gtid::{Gtid, GtidSet};
 use jiff::Timestamp;
 use mysql_async::binlog::{
-    BinlogChecksumAlg, BinlogVersion, EventType,
-    events::{
-        BinlogEventFooter, BinlogEventHeader, Event, EventData, FormatDescriptionEvent, GtidEvent,
-        TableMapEvent,
-    },
+    BinlogChecksumAlg, BinlogVersion,
+    events::{BinlogEventFooter, Event, EventData, FormatDescriptionEvent, TableMapEvent},
 };
 use syntax::quote;
 
 use super::rows::{printable, write_rows};
 
-const MAGIC: [u8; 4] = *b"\xfebin";
 const EVENT_BYTES_MAX: u64 = 16 << 20;
 
 type Format = FormatDescriptionEvent<'static>;
@@ -55,23 +52,17 @@ impl<W: Write> Printer<W> {
         }
         let mut format = Format::new(BinlogVersion::Version4);
         while let Some((bytes, event)) = read_event(&mut input, &format)? {
-            let kind = event.as_ref().map(|it| it.header().event_type_raw());
-            let is = |expected: EventType| kind == Some(expected as u8);
-            match &event {
-                Some(event) if is(EventType::FORMAT_DESCRIPTION_EVENT) => {
+            match event.as_ref().map(|it| (it.header().event_type_raw(), it)) {
+                Some((kind::FORMAT_DESCRIPTION, event)) => {
                     self.abandon_transaction()?;
                     let description = event.read_event::<FormatDescriptionEvent<'_>>()?;
                     format = description.into_owned().with_footer(event.footer());
                 }
-                Some(event)
-                    if is(EventType::GTID_EVENT) || is(EventType::GTID_TAGGED_LOG_EVENT) =>
-                {
+                Some((kind @ (kind::GTID | kind::GTID_TAGGED), event)) => {
                     self.abandon_transaction()?;
-                    self.begin_transaction(&event.read_event()?)?;
+                    self.begin_transaction(GtidEvent::parse(kind, event.data()))?;
                 }
-                _ if is(EventType::ROTATE_EVENT) || is(EventType::STOP_EVENT) => {
-                    self.abandon_transaction()?;
-                }
+                Some((kind::ROTATE | kind::STOP, _)) => self.abandon_transaction()?,
                 _ if self.open.is_some() => self.print_event(event.as_ref())?,
                 _ => {}
             }
@@ -91,15 +82,15 @@ impl<W: Write> Printer<W> {
         Ok(self.wanted.union(&self.undecoded))
     }
 
-    fn begin_transaction(&mut self, event: &GtidEvent) -> io::Result<()> {
-        let tag = event.tag().and_then(|tag| tag.as_str().parse().ok());
-        let gtid = Gtid::new(Uuid::from_bytes(event.sid()), tag, event.gno());
-        let Some(gtid) = gtid.filter(|it| self.wanted.contains_gtid(it)) else {
+    /// A transaction with a corrupt GTID event is skipped, so `finish` returns it.
+    fn begin_transaction(&mut self, event: Option<GtidEvent>) -> io::Result<()> {
+        let wanted = event.filter(|it| self.wanted.contains_gtid(&it.gtid));
+        let Some((gtid, Some(commit))) = wanted.map(|it| (it.gtid, it.commit)) else {
             return Ok(());
         };
-        let time = Timestamp::from_microsecond(event.original_commit_timestamp().cast_signed());
+        let time = Timestamp::from_microsecond(commit.original_microseconds.cast_signed());
         writeln!(self.output, "-- {gtid} at {}", time.unwrap_or_default())?;
-        self.open = Some((gtid, event.tx_length()));
+        self.open = Some((gtid, commit.transaction_bytes));
         self.tables.clear();
         Ok(())
     }
@@ -172,14 +163,14 @@ impl<W: Write> Printer<W> {
 
 /// Returns an event's size, and the event unless it is too large. A partial event ends the log.
 fn read_event(input: &mut impl Read, format: &Format) -> io::Result<Option<(u64, Option<Event>)>> {
-    let Some(header) = read_array::<{ BinlogEventHeader::LEN }>(input)? else {
+    let Some(header) = read_array::<HEADER_BYTES>(input)? else {
         return Ok(None);
     };
-    let bytes = u32::from_le_bytes([header[9], header[10], header[11], header[12]]).into();
-    let Some(body_bytes) = u64::checked_sub(bytes, header.len() as u64) else {
+    let Some(body_bytes) = EventHeader(header).body_bytes() else {
         return Ok(None);
     };
-    let mut body = input.take(body_bytes);
+    let bytes = (HEADER_BYTES + body_bytes) as u64;
+    let mut body = input.take(body_bytes as u64);
     let mut event = header.to_vec();
     if bytes > EVENT_BYTES_MAX {
         io::copy(&mut body, &mut io::sink())?;

@@ -7,12 +7,10 @@ use std::{
     ops::ControlFlow,
 };
 
+use binlog::{GtidEvent, MAGIC, Query, kind, mapped_table};
 use gtid::{Gtid, GtidSet};
 
-use super::{
-    BinlogError, ByteReader, HEADER_BYTES, MAGIC, QUERY_PREFIX, kind, matches_keyword, next_event,
-    parse_untagged_gtid, query_text, read_event_body,
-};
+use super::{BinlogError, QUERY_PREFIX, matches_keyword, next_event};
 
 /// The scan ends after this many unapplied transactions of any kind.
 const TRANSACTIONS_MAX: u32 = 10_000;
@@ -52,13 +50,11 @@ impl<'a> MemoryChangeScan<'a> {
         let mut at = file.seek(SeekFrom::Start(offset.max(MAGIC.len() as u64)))?;
         let mut file = BufReader::new(file);
         while let Some(event) = next_event(&mut file, at, length)? {
-            let body_bytes = event.size - HEADER_BYTES as u64;
-            let body = read_event_body(&mut file, body_bytes, QUERY_PREFIX)?;
-            if self.process_event(event.kind, &body).is_break() {
+            let body = event.read_body(&mut file, QUERY_PREFIX)?;
+            if self.process_event(event.kind(), &body).is_break() {
                 return Ok(ControlFlow::Break(()));
             }
-            file.seek_relative(i64::try_from(body_bytes - body.len() as u64).unwrap_or(i64::MAX))?;
-            at += event.size;
+            at = event.end();
         }
         Ok(ControlFlow::Continue(()))
     }
@@ -66,13 +62,13 @@ impl<'a> MemoryChangeScan<'a> {
     fn process_event(&mut self, kind: u8, body: &[u8]) -> ControlFlow<()> {
         match kind {
             kind::GTID => {
-                self.candidate = parse_untagged_gtid(body);
+                self.candidate = GtidEvent::parse(kind, body).map(|it| it.gtid);
                 self.unapplied += u32::from(self.is_unapplied());
                 if self.unapplied > TRANSACTIONS_MAX {
                     return ControlFlow::Break(());
                 }
             }
-            kind::QUERY => match query_text(body).unwrap_or_default() {
+            kind::QUERY => match Query::parse(body).unwrap_or_default().text {
                 text if matches_keyword(text, b"BEGIN") => {}
                 text if matches_keyword(text, b"COMMIT") => {
                     self.found.extend(self.candidate.take());
@@ -84,12 +80,16 @@ impl<'a> MemoryChangeScan<'a> {
                 _ if self.is_unapplied() => return ControlFlow::Break(()),
                 _ => self.candidate = None,
             },
-            kind::TABLE_MAP
-                if mapped_table(body).is_some_and(|name| self.tables.contains(&name)) => {}
+            kind::TABLE_MAP if self.maps_memory_table(body) => {}
             kind::ROWS_QUERY | kind::WRITE_ROWS | kind::UPDATE_ROWS | kind::DELETE_ROWS => {}
             _ => self.candidate = None,
         }
         ControlFlow::Continue(())
+    }
+
+    fn maps_memory_table(&self, body: &[u8]) -> bool {
+        let name = mapped_table(body).map(|(schema, table)| (schema.to_owned(), table.to_owned()));
+        name.is_some_and(|name| self.tables.contains(&name))
     }
 
     fn is_unapplied(&self) -> bool {
@@ -97,16 +97,6 @@ impl<'a> MemoryChangeScan<'a> {
             .as_ref()
             .is_some_and(|gtid| !self.executed.contains_gtid(gtid))
     }
-}
-
-/// The table ID and flags precede two names, each with a length and a terminating zero.
-fn mapped_table(body: &[u8]) -> Option<(String, String)> {
-    let mut bytes = ByteReader(body.get(8..)?);
-    let mut name = || {
-        let length = usize::from(*bytes.take(1)?.first()?);
-        String::from_utf8(bytes.take(length + 1)?.strip_suffix(&[0])?.to_vec()).ok()
-    };
-    Some((name()?, name()?))
 }
 
 #[cfg(test)]

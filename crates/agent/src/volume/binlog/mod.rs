@@ -6,44 +6,20 @@
 
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 
-use gtid::{Gtid, GtidSet, Interval, Uuid};
+use binlog::{
+    CHECKSUM_BYTES, EventHeader, GtidEvent, HEADER_BYTES, MAGIC, MAGIC_ENCRYPTED, Query, kind,
+    previous_gtids,
+};
+use gtid::{Gtid, GtidSet};
 use serde::{Deserialize, Serialize};
 
 use no_op::NoOpGtids;
 
-const MAGIC: [u8; 4] = [0xfe, b'b', b'i', b'n'];
-const MAGIC_ENCRYPTED: [u8; 4] = [0xfd, b'b', b'i', b'n'];
-const HEADER_BYTES: usize = 19;
-const FLAGS_OFFSET: usize = 17;
 /// Enough of a Query event to see whether it is BEGIN, for every database name.
 const QUERY_PREFIX: u64 = 4 * 1024;
 const GTID_EVENT_BYTES_MAX: u64 = 256 * 1024 * 1024;
-const IN_USE: u8 = 1;
 /// The order is not reported for files with more GTID intervals than this.
 const MAX_INTERVALS: usize = 64;
-
-/// Event types, as numbered in the file format.
-mod kind {
-    pub(super) const QUERY: u8 = 2;
-    pub(super) const STOP: u8 = 3;
-    pub(super) const ROTATE: u8 = 4;
-    pub(super) const INTVAR: u8 = 5;
-    pub(super) const RAND: u8 = 13;
-    pub(super) const USER_VAR: u8 = 14;
-    pub(super) const FORMAT_DESCRIPTION: u8 = 15;
-    pub(super) const XID: u8 = 16;
-    pub(super) const TABLE_MAP: u8 = 19;
-    pub(super) const ROWS_QUERY: u8 = 29;
-    pub(super) const WRITE_ROWS: u8 = 30;
-    pub(super) const UPDATE_ROWS: u8 = 31;
-    pub(super) const DELETE_ROWS: u8 = 32;
-    pub(super) const GTID: u8 = 33;
-    pub(super) const ANONYMOUS_GTID: u8 = 34;
-    pub(super) const PREVIOUS_GTIDS: u8 = 35;
-    pub(super) const XA_PREPARE: u8 = 38;
-    pub(super) const TRANSACTION_PAYLOAD: u8 = 40;
-    pub(super) const GTID_TAGGED: u8 = 42;
-}
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BinlogError {
@@ -122,13 +98,40 @@ impl GtidSequence {
     }
 }
 
-struct EventHeader {
-    /// Unix time at which the statement began, unless the session has set another.
-    seconds: u64,
-    kind: u8,
+/// A complete event in a file.
+#[derive(Clone, Copy)]
+struct Event {
+    header: EventHeader,
     at: u64,
-    size: u64,
-    flags: u8,
+    body_bytes: u64,
+}
+
+impl Event {
+    const fn kind(&self) -> u8 {
+        self.header.kind()
+    }
+
+    const fn end(&self) -> u64 {
+        self.at + HEADER_BYTES as u64 + self.body_bytes
+    }
+
+    const fn damaged(&self) -> BinlogError {
+        BinlogError::Damaged {
+            kind: self.kind(),
+            at: self.at,
+        }
+    }
+
+    /// Returns the start of the body, at which `file` must be, and skips the rest.
+    fn read_body(&self, file: &mut (impl Read + Seek), bytes_max: u64) -> io::Result<Vec<u8>> {
+        let mut body = Vec::new();
+        let bytes = self.body_bytes.min(bytes_max);
+        if bytes > 0 {
+            file.take(bytes).read_to_end(&mut body)?;
+        }
+        file.seek_relative((self.body_bytes - body.len() as u64).cast_signed())?;
+        Ok(body)
+    }
 }
 
 impl BinlogScan {
@@ -158,7 +161,7 @@ impl BinlogScan {
     fn resume_with_callback(
         &mut self,
         mut file: impl Read + Seek,
-        mut on_event: impl FnMut(&EventHeader, Option<&Gtid>),
+        mut on_event: impl FnMut(&Event, Option<&Gtid>),
     ) -> Result<(), BinlogError> {
         let length = file.seek(SeekFrom::End(0))?;
         if length < self.next {
@@ -166,10 +169,10 @@ impl BinlogScan {
         }
         if self.next > MAGIC.len() as u64 {
             // Reread the in-use flag, which mysqld clears when it closes the file.
-            let mut header = [0; HEADER_BYTES];
+            let mut header = EventHeader::default();
             file.seek(SeekFrom::Start(MAGIC.len() as u64))?;
-            file.read_exact(&mut header)?;
-            self.in_use = header[FLAGS_OFFSET] & IN_USE != 0;
+            file.read_exact(&mut header.0)?;
+            self.in_use = header.is_in_use();
         }
         file.seek(SeekFrom::Start(self.next))?;
         let mut file = BufReader::with_capacity(64 * 1024, file);
@@ -188,13 +191,17 @@ impl BinlogScan {
             self.complete = 4;
         }
         while let Some(event) = next_event(&mut file, self.next, length)? {
-            let left = self.process_event(&event, &mut file)?;
+            let bytes_max = match event.kind() {
+                kind::PREVIOUS_GTIDS => GTID_EVENT_BYTES_MAX,
+                kind::GTID | kind::GTID_TAGGED | kind::QUERY => QUERY_PREFIX,
+                _ => 0,
+            };
+            self.process_event(&event, &event.read_body(&mut file, bytes_max)?)?;
             on_event(
                 &event,
                 self.open.as_ref().and_then(|open| open.gtid.as_ref()),
             );
-            file.seek_relative(i64::try_from(left).unwrap_or(i64::MAX))?;
-            self.next = event.at + event.size;
+            self.next = event.end();
             if self.open.is_none() {
                 self.complete = self.next;
             }
@@ -202,40 +209,24 @@ impl BinlogScan {
         Ok(())
     }
 
-    /// Processes an event and returns the number of its bytes left unread.
-    fn process_event(
-        &mut self,
-        event: &EventHeader,
-        file: &mut impl Read,
-    ) -> Result<u64, BinlogError> {
-        let body_bytes = event.size - HEADER_BYTES as u64;
-        let damaged = || BinlogError::Damaged {
-            kind: event.kind,
-            at: event.at,
-        };
+    fn process_event(&mut self, event: &Event, body: &[u8]) -> Result<(), BinlogError> {
         if let Some(open) = &mut self.open {
-            open.is_no_op &= event.kind == kind::QUERY;
+            open.is_no_op &= event.kind() == kind::QUERY;
         }
-        match event.kind {
+        match event.kind() {
             kind::FORMAT_DESCRIPTION => {
                 if event.at == 4 {
-                    self.in_use = event.flags & IN_USE != 0;
+                    self.in_use = event.header.is_in_use();
                 }
                 // In a relay log this restarts the stream and rolls back a partial transaction.
                 self.open = None;
             }
-            kind::PREVIOUS_GTIDS => {
-                let body = read_event_body(file, body_bytes, GTID_EVENT_BYTES_MAX)?;
-                self.previous = parse_previous_gtids(&body).ok_or_else(damaged)?;
-                return Ok(body_bytes - body.len() as u64);
-            }
+            kind::PREVIOUS_GTIDS => self.previous = previous_gtids(body).ok_or(event.damaged())?,
             kind::GTID | kind::GTID_TAGGED | kind::ANONYMOUS_GTID => {
                 self.finish_transaction();
-                let body = read_event_body(file, body_bytes, QUERY_PREFIX)?;
-                let gtid = match event.kind {
-                    kind::GTID => Some(parse_untagged_gtid(&body).ok_or_else(damaged)?),
-                    kind::GTID_TAGGED => Some(parse_tagged_gtid(&body).ok_or_else(damaged)?),
-                    _ => None,
+                let gtid = match event.kind() {
+                    kind::ANONYMOUS_GTID => None,
+                    kind => Some(GtidEvent::parse(kind, body).ok_or(event.damaged())?.gtid),
                 };
                 self.has_anonymous |= gtid.is_none();
                 self.open = Some(OpenTransaction {
@@ -243,13 +234,8 @@ impl BinlogScan {
                     began: false,
                     is_no_op: true,
                 });
-                return Ok(body_bytes - body.len() as u64);
             }
-            kind::QUERY => {
-                let body = read_event_body(file, body_bytes, QUERY_PREFIX)?;
-                self.process_query_event(&body);
-                return Ok(body_bytes - body.len() as u64);
-            }
+            kind::QUERY => self.process_query(&Query::parse(body).unwrap_or_default()),
             kind::XID | kind::XA_PREPARE | kind::TRANSACTION_PAYLOAD => self.finish_transaction(),
             kind::STOP => {
                 self.finish_transaction();
@@ -262,13 +248,13 @@ impl BinlogScan {
             }
             _ => {}
         }
-        Ok(body_bytes)
+        Ok(())
     }
 
-    fn process_query_event(&mut self, body: &[u8]) {
-        let text = query_text(body).unwrap_or_default();
+    fn process_query(&mut self, query: &Query<'_>) {
+        let text = query.text;
         let Some(open) = &mut self.open else { return };
-        open.is_no_op = open.is_no_op && no_op::changes_no_data(body);
+        open.is_no_op = open.is_no_op && no_op::changes_no_data(query);
         if matches_keyword(text, b"BEGIN") || text.starts_with(b"XA START") {
             open.began = true;
         } else if !open.began
@@ -300,151 +286,33 @@ pub(crate) fn read_previous_gtids(mut file: impl Read + Seek) -> Result<GtidSet,
     let mut at = file.seek(SeekFrom::Start(MAGIC.len() as u64))?;
     let mut body = Vec::new();
     for kind in [kind::FORMAT_DESCRIPTION, kind::PREVIOUS_GTIDS] {
-        let event = next_event(&mut file, at, length)?.filter(|event| event.kind == kind);
-        let size = event.ok_or(BinlogError::Damaged { kind, at })?.size;
-        body = read_event_body(&mut file, size - HEADER_BYTES as u64, GTID_EVENT_BYTES_MAX)?;
-        at += size;
+        let event = next_event(&mut file, at, length)?.filter(|event| event.kind() == kind);
+        let event = event.ok_or(BinlogError::Damaged { kind, at })?;
+        body = event.read_body(&mut file, GTID_EVENT_BYTES_MAX)?;
+        at = event.end();
     }
-    parse_previous_gtids(&body).ok_or(BinlogError::NotABinlog)
+    previous_gtids(&body).ok_or(BinlogError::NotABinlog)
 }
 
-/// Returns `None` at end of file or at a partial event.
-fn next_event(
-    file: &mut impl Read,
-    at: u64,
-    length: u64,
-) -> Result<Option<EventHeader>, BinlogError> {
+/// Reads the header at `at`, where `file` must be. Returns `None` at end of file or at a partial
+/// event.
+fn next_event(file: &mut impl Read, at: u64, length: u64) -> io::Result<Option<Event>> {
     if at + HEADER_BYTES as u64 > length {
         return Ok(None);
     }
-    let mut header = [0; HEADER_BYTES];
-    file.read_exact(&mut header)?;
-    let size = u64::from(u32::from_le_bytes([
-        header[9], header[10], header[11], header[12],
-    ]));
-    if size < HEADER_BYTES as u64 || at + size > length {
-        return Ok(None);
-    }
-    Ok(Some(EventHeader {
-        seconds: u32::from_le_bytes([header[0], header[1], header[2], header[3]]).into(),
-        kind: header[4],
+    let mut header = EventHeader::default();
+    file.read_exact(&mut header.0)?;
+    let event = header.body_bytes().map(|bytes| Event {
+        header,
         at,
-        size,
-        flags: header[FLAGS_OFFSET],
-    }))
+        body_bytes: bytes as u64,
+    });
+    Ok(event.filter(|event| event.end() <= length))
 }
 
-fn read_event_body(file: &mut impl Read, bytes: u64, bytes_max: u64) -> io::Result<Vec<u8>> {
-    let mut body = Vec::new();
-    file.take(bytes.min(bytes_max)).read_to_end(&mut body)?;
-    Ok(body)
-}
-
-/// Compares query text, allowing for a trailing four-byte checksum.
+/// Compares query text, allowing for a trailing checksum.
 fn matches_keyword(text: &[u8], word: &[u8]) -> bool {
-    text.starts_with(word) && text.len() <= word.len() + 4
-}
-
-fn query_text(body: &[u8]) -> Option<&[u8]> {
-    let database = usize::from(*body.get(8)?);
-    let status = usize::from(u16::from_le_bytes([*body.get(11)?, *body.get(12)?]));
-    body.get(13 + status + database + 1..)
-}
-
-fn parse_untagged_gtid(body: &[u8]) -> Option<Gtid> {
-    let uuid: [u8; 16] = body.get(1..17)?.try_into().ok()?;
-    let number: [u8; 8] = body.get(17..25)?.try_into().ok()?;
-    Gtid::new(Uuid::from_bytes(uuid), None, u64::from_le_bytes(number))
-}
-
-/// MySQL's serialization library: version, size, last required field, then
-/// pairs of field id and value. The fields that matter come first.
-fn parse_tagged_gtid(body: &[u8]) -> Option<Gtid> {
-    let mut bytes = ByteReader(body);
-    for _envelope in 0..3 {
-        bytes.varlen()?;
-    }
-    let mut uuid = [0; 16];
-    let mut number = 0;
-    for expected in 0..4 {
-        if bytes.varlen()? != expected {
-            return None;
-        }
-        match expected {
-            0 => drop(bytes.varlen()?),
-            1 => {
-                for byte in &mut uuid {
-                    *byte = u8::try_from(bytes.varlen()?).ok()?;
-                }
-            }
-            // Signed numbers carry the sign in the lowest bit.
-            2 => number = bytes.varlen()? >> 1,
-            _ => break,
-        }
-    }
-    let tag = bytes.tag()?;
-    Gtid::new(Uuid::from_bytes(uuid), tag, number)
-}
-
-fn parse_previous_gtids(body: &[u8]) -> Option<GtidSet> {
-    let mut bytes = ByteReader(body);
-    let head = bytes.u64()?;
-    let tagged = head >> 56 != 0;
-    let sources = if tagged {
-        head >> 8 & 0xffff_ffff_ffff
-    } else {
-        head & 0x00ff_ffff_ffff_ffff
-    };
-    let mut set = GtidSet::default();
-    for _ in 0..sources {
-        let uuid = Uuid::from_bytes(bytes.take(16)?.try_into().ok()?);
-        let tag = if tagged { bytes.tag()? } else { None };
-        for _ in 0..bytes.u64()? {
-            let first = bytes.u64()?;
-            let last = bytes.u64()?.checked_sub(1)?;
-            set.insert_interval(uuid, tag.clone(), Interval::new(first, last)?);
-        }
-    }
-    Some(set)
-}
-
-struct ByteReader<'a>(&'a [u8]);
-
-impl<'a> ByteReader<'a> {
-    fn take(&mut self, count: usize) -> Option<&'a [u8]> {
-        let (taken, rest) = self.0.split_at_checked(count)?;
-        self.0 = rest;
-        Some(taken)
-    }
-
-    fn u64(&mut self) -> Option<u64> {
-        Some(u64::from_le_bytes(self.take(8)?.try_into().ok()?))
-    }
-
-    /// The number of trailing ones of the first byte is the number of further bytes.
-    fn varlen(&mut self) -> Option<u64> {
-        let more = self.0.first()?.trailing_ones() as usize;
-        if more == 8 {
-            self.take(1)?;
-            return self.u64();
-        }
-        let mut raw = [0; 8];
-        raw[..=more].copy_from_slice(self.take(more + 1)?);
-        Some(u64::from_le_bytes(raw) >> (more + 1))
-    }
-
-    #[expect(
-        clippy::option_option,
-        reason = "distinguishes corrupt, untagged and tagged"
-    )]
-    fn tag(&mut self) -> Option<Option<gtid::Tag>> {
-        let length = usize::try_from(self.varlen()?).ok()?;
-        if length == 0 {
-            return Some(None);
-        }
-        let text = std::str::from_utf8(self.take(length)?).ok()?;
-        Some(Some(text.parse().ok()?))
-    }
+    text.starts_with(word) && text.len() <= word.len() + CHECKSUM_BYTES
 }
 
 pub(crate) mod last_transaction;

@@ -7,19 +7,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use binlog::{CHECKSUM_BYTES, GtidEvent, MAGIC, Query, has_checksums, kind};
 use gtid::{Gtid, GtidSet};
 use wire::layout;
 
-use super::{
-    BinlogError, ByteReader, HEADER_BYTES, MAGIC, kind, matches_keyword, next_event,
-    parse_tagged_gtid, parse_untagged_gtid, query_text, read_event_body, read_previous_gtids,
-};
+use super::{BinlogError, matches_keyword, next_event, read_previous_gtids};
 use crate::volume::live_binlog::file_number;
 use crate::volume::on_disk::read_log_index;
 
 /// The rest of a longer statement is not passed on.
 const STATEMENT_BYTES_MAX: u64 = 1024 * 1024;
-const CHECKSUM_BYTES: usize = 4;
 
 #[derive(Debug)]
 pub(crate) struct Statement<'a> {
@@ -92,104 +89,63 @@ impl StatementReader {
         self.offset = file.seek(SeekFrom::Start(self.offset.max(MAGIC.len() as u64)))?;
         let mut file = BufReader::with_capacity(64 * 1024, file);
         while let Some(event) = next_event(&mut file, self.offset, length)? {
-            let body_bytes = event.size - HEADER_BYTES as u64;
+            let (kind, started_at_seconds) = (event.kind(), u64::from(event.header.seconds()));
             let is_parsed = matches!(
-                event.kind,
+                kind,
                 kind::FORMAT_DESCRIPTION | kind::GTID | kind::GTID_TAGGED | kind::QUERY
             );
             let limit = if is_parsed { STATEMENT_BYTES_MAX } else { 0 };
-            let body = read_event_body(&mut file, body_bytes, limit)?;
-            let is_new = |gtid: &Gtid| !read.contains_gtid(gtid);
-            if event.kind == kind::FORMAT_DESCRIPTION {
-                self.has_checksums = body.iter().nth_back(CHECKSUM_BYTES) == Some(&1);
-            } else if event.kind == kind::GTID {
-                let seconds = commit_seconds(&body).unwrap_or(event.seconds);
-                self.transaction = parse_untagged_gtid(&body).filter(is_new).zip(Some(seconds));
-            } else if event.kind == kind::GTID_TAGGED {
-                let gtid = parse_tagged_gtid(&body);
-                self.transaction = gtid.filter(is_new).zip(Some(event.seconds));
-            } else if !query_text(&body).is_some_and(|text| matches_keyword(text, b"BEGIN"))
-                && let Some((gtid, seconds)) = self.transaction.take()
+            let body = event.read_body(&mut file, limit)?;
+            if kind == kind::FORMAT_DESCRIPTION {
+                self.has_checksums = has_checksums(&body);
+            } else if matches!(kind, kind::GTID | kind::GTID_TAGGED) {
+                let new = GtidEvent::parse(kind, &body).filter(|it| !read.contains_gtid(&it.gtid));
+                self.transaction = new.map(|it| {
+                    let seconds = commit_seconds(&it).unwrap_or(started_at_seconds);
+                    (it.gtid, seconds)
+                });
+            } else if !Query::parse(&body).is_some_and(|it| matches_keyword(it.text, b"BEGIN"))
+                && let Some((gtid, at_seconds)) = self.transaction.take()
             {
                 // DDL is always the first event of its transaction, apart from BEGIN and from
                 // the values that the statement uses.
                 if matches!(
-                    event.kind,
+                    kind,
                     kind::INTVAR | kind::RAND | kind::USER_VAR | kind::ROWS_QUERY
                 ) {
-                    self.transaction = Some((gtid, seconds));
+                    self.transaction = Some((gtid, at_seconds));
                 } else {
                     let checksum = CHECKSUM_BYTES * usize::from(self.has_checksums);
-                    let query = &body[..body.len().saturating_sub(checksum)];
-                    parse_query(query, &gtid, event.seconds.min(seconds), seconds)
-                        .iter()
-                        .for_each(&mut visit);
+                    if let Some(query) = Query::parse(&body[..body.len().saturating_sub(checksum)])
+                    {
+                        visit(&Statement {
+                            gtid: &gtid,
+                            at_seconds,
+                            started_at_seconds: started_at_seconds.min(at_seconds),
+                            database: query.database,
+                            text: query.text,
+                            sql_mode: query.sql_mode().unwrap_or_default(),
+                            client_collation: query.client_collation().unwrap_or_default(),
+                        });
+                    }
                     read.insert(gtid);
                 }
             }
-            file.seek_relative(i64::try_from(body_bytes - body.len() as u64).unwrap_or(i64::MAX))?;
-            self.offset += event.size;
+            self.offset = event.end();
         }
         Ok(())
     }
 }
 
-/// The `original_commit_timestamp` of a GTID event, which `SET timestamp` does not affect. It
-/// follows the immediate one if that has its highest bit set.
-fn commit_seconds(body: &[u8]) -> Option<u64> {
-    let read = |at: usize| Some(ByteReader(body.get(at..)?).u64()? & (u64::MAX >> 8));
-    let immediate = read(42)?;
-    let original = if immediate >> 55 == 0 {
-        immediate
-    } else {
-        read(49)?
-    };
-    (original > 0).then_some(original / 1_000_000)
-}
-
-fn parse_query<'a>(
-    body: &'a [u8],
-    gtid: &'a Gtid,
-    started_at_seconds: u64,
-    at_seconds: u64,
-) -> Option<Statement<'a>> {
-    let text = query_text(body)?;
-    let head = body.get(13..body.len() - text.len() - 1)?;
-    let (status, database) = head.split_at(head.len().checked_sub(usize::from(*body.get(8)?))?);
-    let (sql_mode, client_collation) = session_settings(ByteReader(status)).unwrap_or_default();
-    Some(Statement {
-        gtid,
-        at_seconds,
-        started_at_seconds,
-        database,
-        text,
-        sql_mode,
-        client_collation,
-    })
-}
-
-/// Reads the first `Query_event_status_vars` of MySQL's statement_events.h.
-fn session_settings(mut status: ByteReader<'_>) -> Option<(u64, u16)> {
-    let mut sql_mode = 0;
-    loop {
-        let unused = match status.take(1)? {
-            [0 | 3] => 4,
-            [6] => usize::from(*status.take(1)?.first()?),
-            [1] => {
-                sql_mode = status.u64()?;
-                0
-            }
-            [4] => return Some((sql_mode, u16::from_le_bytes(*status.0.first_chunk()?))),
-            _ => return None,
-        };
-        status.take(unused)?;
-    }
+fn commit_seconds(event: &GtidEvent) -> Option<u64> {
+    let microseconds = event.commit?.original_microseconds;
+    (microseconds > 0).then_some(microseconds / 1_000_000)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::volume::binlog::tests::{event, file, gtid, query};
+    use crate::volume::binlog::tests::{TAGGED, decode_hex, event, file, gtid, query};
 
     #[test]
     fn passes_on_each_statement_once_wherever_the_file_ends() {
@@ -211,5 +167,17 @@ mod tests {
             assert_eq!(found, [b"shopALTER".to_vec(), b"shopCREATE".to_vec()]);
             assert_eq!(read.count(), 3);
         }
+    }
+
+    #[test]
+    fn set_timestamp_does_not_change_the_time_of_a_tagged_transaction() {
+        let mut tagged = decode_hex(TAGGED);
+        tagged[..4].fill(0xff);
+        let log = io::Cursor::new(file(true, &[tagged, query("ALTER")]));
+        let mut times = Vec::new();
+        StatementReader::default()
+            .read_events(log, &mut GtidSet::default(), |it| times.push(it.at_seconds))
+            .unwrap();
+        assert_eq!(times, [1_796_070_539]);
     }
 }

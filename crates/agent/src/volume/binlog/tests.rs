@@ -144,7 +144,7 @@ fn previous_gtids_are_read_with_and_without_tags() {
 }
 
 /// Written by mysqld 9.7.4 for `gtid_next='AUTOMATIC:blue'`.
-const TAGGED: &str = "8bdc0d6b2a01000000510000005300000000\
+pub(super) const TAGGED: &str = "8bdc0d6b2a01000000510000005300000000\
      00027400000202a90291035503f2b103f10322c503b1025604f1030000000204080608626c75650808\
      0a0c0c7fe4047f4284610610d1021283120bf2f3c699";
 /// The Previous_gtids of the file after it.
@@ -152,7 +152,7 @@ const TAGGED_PREVIOUS: &str = "8bdc0d6b230100000075000000f4000000800001020000000
      ecfc11f1ac2b02fc0000000100010000000000000001000000000000000200000000000000aae4d579ecfc11f1\
      ac2b02fc0000000108626c7565010000000000000001000000000000000300000000000000fe7c2eb4";
 
-fn decode_hex(hex: &str) -> Vec<u8> {
+pub(super) fn decode_hex(hex: &str) -> Vec<u8> {
     let digits = hex.as_bytes().chunks(2);
     digits
         .map(|pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap())
@@ -170,6 +170,23 @@ fn tagged_gtids_are_read_as_the_server_writes_them() {
     let uuid = "aae4d579-ecfc-11f1-ac2b-02fc00000001";
     assert_eq!(found.previous, gtid_set(&format!("{uuid}:1:blue:1-2")));
     assert_eq!(found.gtids, gtid_set(&format!("{uuid}:blue:2")));
+}
+
+#[test]
+fn the_last_commit_is_that_of_the_given_servers() {
+    let log = file(true, &[decode_hex(TAGGED), query("DROP TABLE t"), gtid(1)]);
+    let last = |uuid| last_transaction::read_last_commit(Cursor::new(&log), &[uuid]);
+    let expected: Gtid = "aae4d579-ecfc-11f1-ac2b-02fc00000001:blue:2"
+        .parse()
+        .unwrap();
+    let (found, commit) = last(expected.uuid()).unwrap().unwrap();
+    assert_eq!(
+        (found, commit.original_microseconds),
+        (expected, 1_796_070_539_461_860)
+    );
+    assert_eq!(last(gtid::Uuid::from_bytes([9; 16])).unwrap(), None);
+    let without_time = last(gtid::Uuid::from_bytes(SOURCE));
+    assert!(matches!(without_time, Err(BinlogError::Damaged { .. })));
 }
 
 #[test]

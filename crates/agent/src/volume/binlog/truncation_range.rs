@@ -3,9 +3,10 @@
 
 use std::io::{Read, Seek};
 
+use binlog::kind;
 use gtid::{Gtid, GtidSet};
 
-use super::{BinlogError, BinlogScan, EventHeader, kind};
+use super::{BinlogError, BinlogScan, Event};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TruncationRange {
@@ -66,8 +67,8 @@ struct TruncationPointFinder {
 }
 
 impl TruncationPointFinder {
-    fn visit_event(&mut self, event: &EventHeader, gtid: Option<&Gtid>, kept: &GtidSet) {
-        match (event.kind, gtid) {
+    fn visit_event(&mut self, event: &Event, gtid: Option<&Gtid>, kept: &GtidSet) {
+        match (event.kind(), gtid) {
             (kind::GTID, Some(gtid)) => {
                 self.header_end.get_or_insert(event.at);
                 match (self.start, kept.contains_gtid(gtid)) {

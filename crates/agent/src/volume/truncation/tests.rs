@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use binlog::kind::{ANONYMOUS_GTID, PREVIOUS_GTIDS, ROTATE, STOP};
 use gtid::Uuid;
 use tempfile::TempDir;
 use wire::{RollbackArchive, RollbackArchiveReason, RollbackMethod, VolumeState};
@@ -15,10 +16,6 @@ use crate::volume::on_disk::scan_volume;
 use crate::volume::record::{read_rollback_marker, write_rollback_marker};
 
 const OLD: &str = "11111111-1111-1111-1111-111111111111";
-/// Binlog event type codes.
-const PREVIOUS_GTIDS: u8 = 35;
-const STOP: u8 = 3;
-const ROTATE: u8 = 4;
 
 fn ddl(number: u64) -> Vec<u8> {
     [gtid(number), query("CREATE TABLE t (id INT)")].concat()
@@ -207,7 +204,10 @@ fn rejects_unsupported_binlogs() {
             "must be kept but follows",
         ),
         (
-            binlog(true, &all(&[event(34, 0, &[0; 44]), query("DROP TABLE t")])),
+            binlog(
+                true,
+                &all(&[event(ANONYMOUS_GTID, 0, &[0; 44]), query("DROP TABLE t")]),
+            ),
             "without GTIDs",
         ),
         (b"\xfdbin".to_vec(), "encrypted"),

@@ -1,12 +1,11 @@
 //! Parses Table_map events, which give a table's name and the size of its values in row events.
 
-use std::io::Read;
+use crate::cursor::Cursor;
 
-use super::input::Input;
-
-pub(super) const TABLE_ID_BYTES: usize = 6;
+pub const TABLE_ID_BYTES: usize = 6;
 /// MySQL's limit.
 const COLUMNS_MAX: usize = 4096;
+const METADATA_BYTES_PER_COLUMN_MAX: usize = 4;
 
 /// Column types, as numbered in MySQL's field_types.h.
 mod column {
@@ -42,45 +41,63 @@ mod column {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ValueSize {
+pub enum ValueSize {
     Fixed(u8),
     /// The value follows its length, which has this many bytes.
     Prefixed(u8),
 }
 
-pub(super) struct TableMap {
-    pub(super) id: usize,
-    pub(super) database: String,
-    pub(super) table: String,
+#[derive(Debug)]
+pub struct TableMap {
+    pub id: usize,
+    pub database: String,
+    pub table: String,
     /// `None` if a column type is unknown.
-    pub(super) columns: Option<Vec<ValueSize>>,
-    pub(super) json_columns: usize,
+    pub columns: Option<Vec<ValueSize>>,
+    pub json_columns: usize,
 }
 
 impl TableMap {
-    pub(super) fn parse(input: &mut Input<impl Read>) -> Option<Self> {
-        let id = input.integer(TABLE_ID_BYTES)?;
-        let _flags = input.integer(2)?;
-        let (database, table) = (name(input)?, name(input)?);
-        let count = input.packed_integer().filter(|it| *it <= COLUMNS_MAX)?;
-        let types = input.slice(count)?.to_vec();
-        let metadata_bytes = input.packed_integer().filter(|it| *it <= 4 * count)?;
-        let mut metadata = input.slice(metadata_bytes)?;
+    /// The parser needs no more of a body than this. The ID, names and lengths take less than 1 KiB.
+    pub const PARSED_BYTES_MAX: usize = 1024 + COLUMNS_MAX * (1 + METADATA_BYTES_PER_COLUMN_MAX);
+
+    pub fn parse(body: &[u8]) -> Option<Self> {
+        let mut body = Cursor(body);
+        let (id, database, table) = identity(&mut body)?;
+        let count = body.packed_integer().filter(|it| *it <= COLUMNS_MAX)?;
+        let types = body.take(count)?;
+        let limit = METADATA_BYTES_PER_COLUMN_MAX * count;
+        let metadata_bytes = body.packed_integer().filter(|it| *it <= limit)?;
+        let mut metadata = body.take(metadata_bytes)?;
         let mut columns = Vec::with_capacity(count);
         columns.extend(types.iter().map_while(|it| value_size(*it, &mut metadata)));
         Some(Self {
             id,
-            database,
-            table,
+            database: database.to_owned(),
+            table: table.to_owned(),
             columns: (columns.len() == count && metadata.is_empty()).then_some(columns),
-            json_columns: types.into_iter().filter(|it| *it == column::JSON).count(),
+            json_columns: types
+                .iter()
+                .copied()
+                .filter(|it| *it == column::JSON)
+                .count(),
         })
     }
 }
 
-fn name(input: &mut Input<impl Read>) -> Option<String> {
-    let length = input.integer(1)?;
-    String::from_utf8(input.slice(length + 1)?.strip_suffix(&[0])?.to_vec()).ok()
+/// The names of the database and the table. The body may end after them.
+pub fn mapped_table(body: &[u8]) -> Option<(&str, &str)> {
+    identity(&mut Cursor(body)).map(|(_, database, table)| (database, table))
+}
+
+fn identity<'a>(body: &mut Cursor<'a>) -> Option<(usize, &'a str, &'a str)> {
+    let id = body.length(TABLE_ID_BYTES)?;
+    let _flags = body.take(2)?;
+    let mut name = || {
+        let length = body.byte()?;
+        str::from_utf8(body.terminated(length)?).ok()
+    };
+    Some((id, name()?, name()?))
 }
 
 /// Consumes one column's metadata. MySQL's `read_field_metadata` and `calc_field_size` define both
