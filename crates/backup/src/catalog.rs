@@ -4,12 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
-use wire::backup::{BackupSummary, InstanceDifference, Verification};
+use wire::backup::{InstanceDifference, Verification};
 
 use crate::{
-    BackupError,
-    error::shorten,
-    exactness,
+    error::BackupError,
     format::{
         ClusterName, decode,
         difference::{self, DIFFERENCE_DIR, difference_key},
@@ -19,16 +17,13 @@ use crate::{
         },
         segment::{SegmentHeader, read_header, segment_key},
     },
+    options::StoreOptions,
     segments,
     store::Store,
 };
 
 /// The reason of a verification that found different data.
 pub(crate) const CHECKSUM_MISMATCH: &str = "ChecksumMismatch";
-
-const LISTED_PERIODS_MAX: usize = 5;
-/// Leaves room for the rest of a termination message.
-const CAUSE_BYTES_MAX: usize = 350;
 
 /// A backup. Its manifest's list of pieces is left out to save memory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -57,20 +52,6 @@ impl Backup {
 
     pub(crate) fn has_differing_donor(&self) -> bool {
         self.manifest.donor.as_ref().is_some_and(|it| it.differs)
-    }
-
-    pub(crate) fn summary(&self, catalog: &Catalog) -> BackupSummary {
-        let cause = catalog.difference_in_backup(self).map(exactness::describe);
-        BackupSummary {
-            id: self.manifest.id.clone(),
-            name: self.manifest.name.clone(),
-            taken_at: self.manifest.taken_at.as_second(),
-            size_bytes: self.manifest.size_bytes,
-            mysql_version: self.manifest.mysql_version.clone(),
-            verification: self.verification.clone(),
-            retention_problem: None,
-            inexact: cause.map(|it| shorten(&it, CAUSE_BYTES_MAX).into()),
-        }
     }
 }
 
@@ -168,50 +149,6 @@ impl Catalog {
         Ok(0)
     }
 
-    /// Describes what can be restored, as a sentence without its period. Lists the periods between
-    /// the last few gaps, as far as their headers are readable.
-    pub(crate) async fn describe_window(
-        &self,
-        store: &Store,
-        end: Option<&SegmentHeader>,
-    ) -> String {
-        let inexact = self.inexact_periods(end);
-        let inexact = inexact.iter().rev().take(LISTED_PERIODS_MAX).rev();
-        let inexact: Vec<String> = inexact.map(exactness::describe_period).collect();
-        let mut end = end.cloned();
-        let mut periods = Vec::<(Timestamp, Timestamp)>::new();
-        for _ in 0..LISTED_PERIODS_MAX {
-            let Some(header) = end.take() else { break };
-            let until = header.complete_until;
-            let from = self
-                .restorable_from(&header)
-                .filter(|from| *from <= until)
-                .filter(|from| periods.last().is_none_or(|later| *from < later.0));
-            periods.extend(from.map(|from| (from, until)));
-            if let Some(sequence) = header.last_break.sequence.checked_sub(1) {
-                end = read_header(store, sequence).await.ok();
-            }
-        }
-        let periods = periods
-            .iter()
-            .rev()
-            .map(|(from, until)| format!("from {from} to {until:.0}"))
-            .collect::<Vec<_>>()
-            .join(" and ");
-        match self.backups.last().map(|backup| &backup.manifest) {
-            Some(_) if !periods.is_empty() && !inexact.is_empty() => format!(
-                "Restorable times: {periods}. They are exact except {}",
-                inexact.join(" and ")
-            ),
-            Some(_) if !periods.is_empty() => format!("Restorable times: {periods}"),
-            Some(newest) => format!(
-                "The newest backup is {}, taken at {}",
-                newest.id, newest.taken_at
-            ),
-            None => "There is no readable backup".to_owned(),
-        }
-    }
-
     /// The earliest time from which the archive reaches `end` without a gap.
     pub(crate) fn restorable_from(&self, end: &SegmentHeader) -> Option<Timestamp> {
         let archived = end.after();
@@ -257,7 +194,7 @@ pub(crate) async fn newest_backup_start(store: &Store) -> Result<Option<Timestam
 
 /// Opens the directory of a cluster that writes to the store.
 pub(crate) fn open_own_directory(
-    options: &crate::cli::StoreOptions,
+    options: &StoreOptions,
     cluster: &str,
 ) -> Result<Store, BackupError> {
     let name = ClusterName::parse_with_uid(cluster)?;
@@ -294,4 +231,25 @@ async fn list_ids(store: &Store, directory: &str) -> Result<BTreeSet<String>, Ba
     let collect = |name: &str| ids.extend(name.strip_suffix(".json").map(str::to_owned));
     store.for_each_name(directory, "", collect).await?;
     Ok(ids)
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use crate::format::tests::{at, set};
+
+    pub(crate) fn backup(id: &str, second: i64, gtids: &str, first_segment: u64) -> Backup {
+        let manifest = Manifest {
+            id: id.to_owned(),
+            taken_at: at(second),
+            gtids: set(gtids),
+            first_segment,
+            mysql_version: "8.4.2".to_owned(),
+            ..Manifest::default()
+        };
+        Backup {
+            manifest,
+            verification: Some(Verification::default()),
+        }
+    }
 }

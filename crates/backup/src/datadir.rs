@@ -10,14 +10,15 @@ use std::{
 use futures::StreamExt;
 
 use crate::{
-    BackupError, Progress,
-    binlog::invalid,
-    error::blocking,
+    directory,
+    error::{BackupError, invalid},
     format::manifest::{Manifest, data_directory},
+    progress::Progress,
     store::{
         Cipher, Store, compressed_size, full,
         pieces::{self, PIECE_BYTES},
     },
+    util::blocking,
 };
 
 const READ_BYTES: usize = 256 << 10;
@@ -217,7 +218,7 @@ pub(crate) async fn download(
     datadir: &Path,
     progress: &Progress,
 ) -> Result<(), BackupError> {
-    recreate(datadir).await?;
+    directory::recreate(datadir).await?;
     require_capacity(manifest, datadir)?;
     let total = manifest.pieces.len() as u128;
     let directory = data_directory(&manifest.id);
@@ -253,20 +254,6 @@ fn unpack(input: &mut dyn Read, datadir: &Path) -> io::Result<()> {
 #[expect(clippy::needless_pass_by_value, reason = "passed to map_err")]
 fn root_cause(error: io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{error}: {}", error.kind()))
-}
-
-pub(crate) async fn remove(directory: &Path) -> Result<(), BackupError> {
-    let path = directory.to_owned();
-    match blocking(move || fs::remove_dir_all(path)).await {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        other => other.map_err(BackupError::file("remove", directory)),
-    }
-}
-
-/// Replaces `directory` with an empty one.
-pub(crate) async fn recreate(directory: &Path) -> Result<(), BackupError> {
-    remove(directory).await?;
-    fs::create_dir_all(directory).map_err(BackupError::file("create", directory))
 }
 
 #[cfg(test)]

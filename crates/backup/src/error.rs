@@ -4,6 +4,8 @@ use std::{io, path::Path};
 
 use wire::backup::Problem;
 
+use crate::util::shorten;
+
 const MESSAGE_BYTES_MAX: usize = 1500;
 const ER_ACCESS_DENIED: u16 = 1045;
 
@@ -132,21 +134,8 @@ pub(crate) fn is_resource_error(number: u32) -> bool {
     )
 }
 
-/// Cuts `text` to at most `bytes_max`. Control characters become spaces, so that the JSON form is
-/// at most twice as long.
-pub(crate) fn shorten(text: &str, bytes_max: usize) -> String {
-    let text = text.replace(char::is_control, " ");
-    if text.len() <= bytes_max {
-        return text;
-    }
-    format!("{}…", &text[..text.floor_char_boundary(bytes_max - 3)])
-}
-
-/// Runs file and compression work off the async threads.
-pub(crate) async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> io::Result<T> {
-    tokio::task::spawn_blocking(work).await?
+pub(crate) fn invalid(problem: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, problem.into())
 }
 
 #[cfg(test)]

@@ -68,7 +68,7 @@ fn extrapolate((sampled, millis): (u64, u64), amount: u64, representative: u64) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::restore::plan::tests::{backup, set};
+    use crate::{catalog::tests::backup, format::tests::set};
 
     const GIB: u64 = 1 << 30;
 

@@ -8,9 +8,9 @@ use jiff::{SignedDuration, Timestamp};
 use wire::backup::StoreUsage;
 
 use crate::{
-    BackupError,
-    cli::StoreOptions,
+    error::BackupError,
     format::{ClusterName, ROOT, manifest::MANIFEST_DIR},
+    options::StoreOptions,
     search::{Container, print_json},
     store::Store,
 };
@@ -179,7 +179,7 @@ mod tests {
     use clap::{Command, FromArgMatches};
 
     use super::*;
-    use crate::{restore::plan::tests::at, store::locking_bucket::Bucket};
+    use crate::{format::tests::at, store::locking_bucket::Bucket};
 
     #[tokio::test]
     async fn an_interrupted_deletion_leaves_no_partial_backup_and_a_repeat_finishes() {

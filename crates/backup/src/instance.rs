@@ -12,8 +12,7 @@ use wire::{
 };
 
 use crate::{
-    BackupError,
-    binlog::invalid,
+    error::{BackupError, invalid},
     origin::{Settings, read_settings},
 };
 

@@ -3,11 +3,11 @@
 //! invariants.
 
 mod archive;
-mod binlog;
 mod catalog;
 mod cli;
 mod create;
 mod datadir;
+mod directory;
 mod encryption;
 mod error;
 mod estimate;
@@ -19,24 +19,31 @@ mod instance;
 mod keys;
 mod list;
 mod mysqld;
+mod options;
 mod origin;
+mod overview;
 mod predecessor;
 mod process;
+mod progress;
 mod recover;
 mod restore;
 mod search;
 mod segments;
 mod stall;
 mod store;
+mod transactions;
+mod util;
 
 pub use archive::archive;
-pub use cli::{
-    ArchiveOptions, Command, CreateOptions, FindPredecessorOptions, ListOptions, RestoreOptions,
-};
+pub use cli::Command;
 pub use create::create;
 pub use error::BackupError;
 pub use list::list;
-pub use process::{Progress, main};
+pub use options::{
+    ArchiveOptions, CreateOptions, FindPredecessorOptions, ListOptions, RestoreOptions,
+};
+pub use process::main;
+pub use progress::Progress;
 pub use recover::{RecoverOptions, read_recovered, recover};
 pub use restore::restore;
 pub use search::{
@@ -44,8 +51,3 @@ pub use search::{
     later::{LaterOptions, later_changes},
     search,
 };
-
-/// Selects the TLS provider for mysql_async and reqwest. An error means it is already installed.
-fn install_crypto_provider() {
-    let _already_installed = rustls::crypto::ring::default_provider().install_default();
-}

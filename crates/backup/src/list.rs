@@ -1,10 +1,11 @@
 //! `backup list`: shows what a store can restore, without Kubernetes.
 
 use crate::{
-    BackupError, ListOptions,
     catalog::{Catalog, find_clusters},
+    error::BackupError,
     exactness::describe_period,
     format::{ClusterName, ROOT, segment::SegmentHeader},
+    options::ListOptions,
     store::Store,
 };
 

@@ -27,12 +27,11 @@ use tokio::{
 use wire::layout;
 
 use crate::{
-    BackupError,
-    binlog::invalid,
-    cli::MysqldOptions,
-    datadir,
-    error::shorten,
+    directory,
+    error::{BackupError, invalid},
+    options::MysqldOptions,
     origin::{self, Origin, Settings},
+    util::{qualified_name, shorten},
 };
 
 /// Exists only while the server runs, and is reachable only through the socket.
@@ -126,13 +125,13 @@ impl Workspace<'_> {
 
     /// Creates an empty data directory.
     pub(crate) async fn initialize(&self) -> Result<(), BackupError> {
-        datadir::recreate(&self.directory).await?;
+        directory::recreate(&self.directory).await?;
         let mut child = self.spawn(&["--initialize-insecure".to_owned()])?;
         wait_for_success(&mut child, &self.error_log()).await
     }
 
     pub(crate) async fn start(&self, extra_arguments: &[String]) -> Result<Server, BackupError> {
-        datadir::recreate(&self.relay_dir()).await?;
+        directory::recreate(&self.relay_dir()).await?;
         let run_dir = &self.options.run_dir;
         let socket = run_dir.join("backup.sock");
         // A killed server leaves its lock file, and a container reuses process IDs.
@@ -209,10 +208,6 @@ pub(crate) fn read_my_cnf(options: &MysqldOptions) -> Result<OptionFile, BackupE
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(OptionFile::default()),
         Err(error) => Err(BackupError::file("read", &path)(error)),
     }
-}
-
-pub(crate) fn qualified_name(schema: &str, name: &str) -> String {
-    format!("{}.{}", quote::identifier(schema), quote::identifier(name))
 }
 
 pub(crate) fn path_option(name: &str, path: &Path) -> String {

@@ -16,46 +16,30 @@ use tokio::{
     sync::watch,
 };
 use wire::{
-    backup::{ArchiverStatus, EXIT_PERMANENT, JobProgress, JobResult, PATH_STATUS},
+    backup::{ArchiverStatus, EXIT_PERMANENT, JobResult, PATH_STATUS},
     layout::PROBE_PORT,
 };
 
 use crate::{
-    BackupError, Command,
-    cli::{ArchiveOptions, PodOptions},
+    archive,
+    cli::Command,
+    create,
+    error::BackupError,
+    former, list,
+    options::{ArchiveOptions, PodOptions},
+    predecessor,
+    progress::Progress,
+    recover, restore,
+    search::{self, SearchOptions, later::LaterOptions},
+    stall,
 };
-
-/// Publishes and logs what a Job is doing.
-#[derive(Debug, Clone, Default)]
-pub struct Progress(watch::Sender<JobProgress>);
-
-impl Progress {
-    pub fn subscribe(&self) -> watch::Receiver<JobProgress> {
-        self.0.subscribe()
-    }
-
-    pub(crate) fn begin(&self, stage: &str) {
-        tracing::info!(stage, "stage started");
-        self.0.send_replace(JobProgress {
-            stage: stage.to_owned(),
-            percent: None,
-        });
-    }
-
-    pub(crate) fn advance(&self, done: u128, total: u128) {
-        let percent = (done.min(total) * 100)
-            .checked_div(total)
-            .and_then(|percent| u8::try_from(percent).ok());
-        self.0.send_modify(|progress| progress.percent = percent);
-    }
-}
 
 pub fn main(command: &Command) -> ExitCode {
     let mut workers = 2;
-    if let Command::Search(crate::SearchOptions { container, .. })
-    | Command::LaterChanges(crate::LaterOptions { container, .. }) = command
+    if let Command::Search(SearchOptions { container, .. })
+    | Command::LaterChanges(LaterOptions { container, .. }) = command
     {
-        crate::search::lower_priority(container);
+        search::lower_priority(container);
         // Each worker's malloc arena keeps the memory of the pieces that it has downloaded.
         workers = 1;
     }
@@ -86,17 +70,17 @@ async fn run(command: &Command) -> ExitCode {
             }
         }
         Command::Create(options) => {
-            let job = Box::pin(crate::create(options, &progress));
+            let job = Box::pin(create::create(options, &progress));
             let code = run_job(&options.pod, &progress, job, JobResult::BackedUp).await;
-            crate::create::scratch::clean(&options.scratch_dir).await;
+            create::scratch::clean(&options.scratch_dir).await;
             code
         }
         Command::Restore(options) => {
-            let job = Box::pin(crate::restore(options, &progress));
+            let job = Box::pin(restore::restore(options, &progress));
             run_job(&options.pod, &progress, job, JobResult::Restored).await
         }
         Command::Recover(options) => {
-            let job = Box::pin(crate::recover(options, &progress));
+            let job = Box::pin(recover::recover(options, &progress));
             let code = run_job(&options.pod, &progress, job, JobResult::Restored).await;
             if code == ExitCode::SUCCESS
                 && let Ok(shutdown) = termination()
@@ -104,22 +88,22 @@ async fn run(command: &Command) -> ExitCode {
                 progress.begin(recovery::READY);
                 tokio::select! {
                     () = shutdown => {}
-                    () = crate::recover::wait_until_unused(&options.scratch_dir) => {}
+                    () = recover::wait_until_unused(&options.scratch_dir) => {}
                 }
             }
-            crate::create::scratch::clean(&options.scratch_dir).await;
+            create::scratch::clean(&options.scratch_dir).await;
             code
         }
-        Command::Recovered { file } => crate::recover::print(file),
+        Command::Recovered { file } => recover::print(file),
         Command::FindPredecessor(options) => {
-            let job = Box::pin(crate::predecessor::find(options));
+            let job = Box::pin(predecessor::find(options));
             run_job(&options.pod, &progress, job, JobResult::Predecessor).await
         }
-        Command::Search(options) => crate::search::run(options).await,
-        Command::LaterChanges(options) => report(crate::search::later::print(options).await),
-        Command::Usage(options) => report(crate::former::usage(options).await),
-        Command::Delete(options) => report(crate::former::delete(options).await),
-        Command::List(options) => match crate::list(options).await {
+        Command::Search(options) => search::run(options).await,
+        Command::LaterChanges(options) => report(search::later::print(options).await),
+        Command::Usage(options) => report(former::usage(options).await),
+        Command::Delete(options) => report(former::delete(options).await),
+        Command::List(options) => match list::list(options).await {
             Ok(text) => {
                 print!("{text}");
                 ExitCode::SUCCESS
@@ -150,7 +134,7 @@ async fn run_archiver(options: &ArchiveOptions) -> Result<(), BackupError> {
     let status = watch::Sender::new(ArchiverStatus::default());
     let shutdown = termination()?;
     serve(&options.pod, status.subscribe()).await?;
-    crate::archive(options, &status, shutdown).await;
+    archive::archive(options, &status, shutdown).await;
     Ok(())
 }
 
@@ -167,7 +151,7 @@ async fn run_job<T>(
         serve(pod, progress.subscribe()).await?;
         tokio::select! {
             outcome = job => outcome,
-            stalled = crate::stall::detect() => Err(stalled),
+            stalled = stall::detect() => Err(stalled),
             () = shutdown => Err(BackupError::other("Interrupted", "the Job's Pod was terminated")),
         }
     };

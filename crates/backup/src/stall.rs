@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fs, time::Duration};
 
 use tokio::time::sleep;
 
-use crate::BackupError;
+use crate::error::BackupError;
 
 /// Longer than the time for which a Job waits for the store, the archive or a donor.
 const WINDOW: Duration = Duration::from_mins(30);

@@ -21,6 +21,39 @@ const AGENT: &[&str] = &[
     "cli",
     "run",
 ];
+const BACKUP: &[&str] = &[
+    "util",
+    "error",
+    "directory",
+    "progress",
+    "origin",
+    "instance",
+    "options",
+    "keys",
+    "store",
+    "format",
+    "transactions",
+    "events",
+    "segments",
+    "datadir",
+    "mysqld",
+    "catalog",
+    "exactness",
+    "overview",
+    "encryption",
+    "estimate",
+    "stall",
+    "predecessor",
+    "restore",
+    "create",
+    "archive",
+    "search",
+    "recover",
+    "former",
+    "list",
+    "cli",
+    "process",
+];
 const OPERATOR: &[&str] = &[
     "k8s",
     "pki",
@@ -128,6 +161,11 @@ fn upward_imports(crate_name: &str, layers: &[&str]) -> Vec<String> {
 #[test]
 fn agent_imports_point_downward() {
     assert_eq!(upward_imports("agent", AGENT), [""; 0]);
+}
+
+#[test]
+fn backup_imports_point_downward() {
+    assert_eq!(upward_imports("backup", BACKUP), [""; 0]);
 }
 
 #[test]

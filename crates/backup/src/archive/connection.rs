@@ -17,7 +17,7 @@ use tokio::{
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use wire::{backup::BACKUP_USER, layout};
 
-use crate::{binlog::invalid, instance::Address};
+use crate::{error::invalid, instance::Address};
 
 /// `LONG_PASSWORD`, `PROTOCOL_41`, `SSL`, `SECURE_CONNECTION` and `PLUGIN_AUTH`.
 const CAPABILITIES: u32 = 0x0008_8a01;

@@ -11,7 +11,7 @@ use wire::backup::RECEIVED_VARIABLE;
 
 use super::stream::BinlogStream;
 use crate::{
-    BackupError,
+    error::BackupError,
     instance::{InstanceState, Session},
 };
 
@@ -115,7 +115,7 @@ fn acknowledged_gtids(previous: &GtidSet, server: &InstanceState) -> Option<Gtid
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::restore::plan::tests::set;
+    use crate::format::tests::set;
 
     #[test]
     fn only_its_own_commits_count_on_a_primary_that_has_become_read_only() {

@@ -26,12 +26,13 @@ use tokio::{
 use wire::backup::{ArchiverStatus, InstanceDifference};
 
 use crate::{
-    ArchiveOptions, BackupError,
     catalog::Catalog,
+    error::BackupError,
     format::{
         difference::{self, difference_id},
         segment::SegmentHeader,
     },
+    options::ArchiveOptions,
     predecessor::Lineage,
 };
 use round::{Archiver, CaughtUp};

@@ -160,7 +160,10 @@ pub(super) fn backup_needed(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::restore::plan::tests::{at, backup, set};
+    use crate::{
+        catalog::tests::backup,
+        format::tests::{at, set},
+    };
 
     fn primary(executed: &str, purged: &str, second: i64) -> InstanceState {
         InstanceState {

@@ -18,9 +18,10 @@ use super::{
     tail::{ArchiveTail, TRANSACTION_TIMEOUT},
 };
 use crate::{
-    ArchiveOptions, BackupError,
+    error::BackupError,
     format::{manifest::Series, segment::SegmentHeader},
     instance::{self, Address, InstanceState, Session, read_state},
+    options::ArchiveOptions,
     origin::Origin,
     predecessor::Lineage,
 };

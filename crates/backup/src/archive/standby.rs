@@ -50,8 +50,8 @@ impl SourceProgress {
 mod tests {
     use super::*;
     use crate::{
+        format::tests::{at, set},
         instance::SourceChannel,
-        restore::plan::tests::{at, set},
     };
 
     #[test]

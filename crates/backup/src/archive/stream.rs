@@ -9,9 +9,10 @@ use tokio::time::timeout;
 
 use super::connection::DumpConnection;
 use crate::{
-    binlog::{CRC_RESIDUE, Transaction, body_bytes, file_preamble, invalid, small_event_buffer},
+    error::invalid,
     instance::Address,
     origin::Origin,
+    transactions::{CRC_RESIDUE, Transaction, body_bytes, file_preamble, small_event_buffer},
 };
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -5,8 +5,8 @@ use wire::backup::CatalogStatus;
 
 use super::plan;
 use crate::{
-    BackupError,
     catalog::Catalog,
+    error::BackupError,
     estimate,
     format::{
         manifest::Series,
@@ -58,7 +58,7 @@ fn log_bytes_since_backup(catalog: &Catalog, end: &SegmentHeader) -> Option<u64>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::restore::plan::tests::backup;
+    use crate::catalog::tests::backup;
 
     #[test]
     fn a_missing_or_decreased_count_of_log_bytes_is_unknown() {

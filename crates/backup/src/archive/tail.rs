@@ -12,9 +12,9 @@ use super::{
     writer::{SegmentWriter, publish},
 };
 use crate::{
-    BackupError,
     catalog::Catalog,
     encryption::forbid_plaintext,
+    error::BackupError,
     format::{
         manifest::Series,
         segment::{SegmentHeader, read_header},

@@ -6,17 +6,17 @@ use bytes::Bytes;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::{
-    BackupError,
-    binlog::Transaction,
-    format::{
-        segment::{Body, HEADER_BYTES_MAX, LARGE_DIR, SegmentHeader, segment_key, segment_name},
-        sha256,
+    error::BackupError,
+    format::segment::{
+        Body, HEADER_BYTES_MAX, LARGE_DIR, SegmentHeader, segment_key, segment_name,
     },
     origin::Origin,
     store::{
         Cipher, Creation, Store,
         pieces::{PIECE_BYTES, upload_piece},
     },
+    transactions::Transaction,
+    util::sha256,
 };
 
 /// A segment ends with the transaction that exceeds this uncompressed size.

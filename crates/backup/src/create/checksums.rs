@@ -10,10 +10,7 @@ use mysql_async::{Row, prelude::Queryable};
 use syntax::quote;
 
 use super::large_tables::{self, LargeTable};
-use crate::{
-    BackupError,
-    mysqld::{Server, qualified_name},
-};
+use crate::{error::BackupError, mysqld::Server, util::qualified_name};
 
 /// Selects the tables that have a multi-valued index. For those tables, `CHECKSUM TABLE` returns
 /// another value each time.

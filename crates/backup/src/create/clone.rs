@@ -9,10 +9,12 @@ use tokio::time::{Instant, sleep};
 use wire::{backup::BACKUP_USER, layout};
 
 use crate::{
-    BackupError, CreateOptions, datadir,
+    directory,
+    error::BackupError,
     format::manifest::Series,
     instance::{self, Address, InstanceState, read_state},
     mysqld::{self, Workspace, path_option},
+    options::CreateOptions,
     origin::{self, Origin},
 };
 
@@ -60,7 +62,7 @@ pub(super) async fn clone_donor<'a>(
             ..Origin::default()
         }),
     });
-    datadir::recreate(&workspace.directory).await?;
+    directory::recreate(&workspace.directory).await?;
     let target = fs::canonicalize(&workspace.directory)
         .map_err(BackupError::file("resolve", &workspace.directory))?;
     recipient.initialize().await?;
@@ -76,7 +78,7 @@ pub(super) async fn clone_donor<'a>(
     tracing::info!(%donor, succeeded = cloned.is_ok(), "clone finished");
     let taken_at = Timestamp::from_second(Timestamp::now().as_second()).unwrap_or_default();
     server.discard().await?;
-    datadir::remove(&recipient.directory).await?;
+    directory::remove(&recipient.directory).await?;
     cloned.map(|()| ClonedData {
         workspace,
         version,

@@ -1,8 +1,8 @@
 //! Decides the order in which a backup tries the instances.
 
 use crate::{
-    BackupError,
     catalog::{Backup, Catalog},
+    error::BackupError,
     instance::Address,
 };
 

@@ -2,7 +2,7 @@
 
 use syntax::quote;
 
-use crate::{BackupError, mysqld::Server};
+use crate::{error::BackupError, mysqld::Server};
 
 /// The largest tables with their pages and those of all tables. `information_schema` would open
 /// each table for this. Stale statistics cost only time.
@@ -42,7 +42,7 @@ pub(super) async fn find(
 
 impl LargeTable {
     pub(super) fn quoted(&self) -> String {
-        crate::mysqld::qualified_name(&self.schema, &self.name)
+        crate::util::qualified_name(&self.schema, &self.name)
     }
 
     /// Selects the table in `information_schema`.

@@ -17,17 +17,19 @@ use tokio::time::{Instant, sleep};
 use wire::backup::{BackupSummary, RestoreRates, Verification};
 
 use crate::{
-    BackupError, CreateOptions, Progress,
     catalog::{Backup, Catalog},
-    datadir,
-    encryption::{Identities, forbid_plaintext},
+    directory,
+    encryption::forbid_plaintext,
+    error::BackupError,
     format::{
-        key_history::KeyNames,
         manifest::{Donor, Manifest, id_prefix},
         segment::{SegmentHeader, read_header},
     },
     instance::{Address, read_state},
+    keys::{Identities, KeyNames},
     mysqld::Workspace,
+    options::CreateOptions,
+    progress::Progress,
     segments,
 };
 use checksums::{Checksums, read_checksums};
@@ -53,7 +55,7 @@ pub async fn create(
         catalog,
     };
     let result = job.run().await;
-    if let Err(error) = datadir::remove(&scratch::work_dir(&options.scratch_dir)).await {
+    if let Err(error) = directory::remove(&scratch::work_dir(&options.scratch_dir)).await {
         tracing::warn!(%error, "failed to clean the scratch volume");
     }
     result

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use crate::{
-    BackupError,
     catalog::{Backup, Catalog},
+    error::BackupError,
     format::{
         manifest::{DATA_DIR, MANIFEST_DIR, Series, VERIFICATION_DIR},
         segment::{LARGE_DIR, LOG_DIR, SegmentHeader, parse_sequence},
@@ -145,9 +145,9 @@ mod tests {
 
     use super::*;
     use crate::{
+        catalog::tests::backup,
         exactness::tests::{copied_from, mark},
-        format::tests::seeded,
-        restore::plan::tests::{at, backup, set},
+        format::tests::{at, seeded, set},
     };
 
     proptest! {

@@ -8,7 +8,7 @@ use std::{
 
 use tokio::time::{sleep, timeout};
 
-use crate::{BackupError, datadir};
+use crate::{directory, error::BackupError};
 
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// Shorter than the Pod's termination grace period.
@@ -30,7 +30,7 @@ pub(crate) async fn acquire(volume: &Path) -> Result<File, BackupError> {
             Err(TryLockError::Error(error)) => return Err(BackupError::file("lock", &path)(error)),
         }
     }
-    datadir::remove(&work_dir(volume)).await?;
+    directory::remove(&work_dir(volume)).await?;
     Ok(lock)
 }
 

@@ -13,13 +13,15 @@ use wire::backup::{Problem, Verification};
 
 use super::retention;
 use crate::{
-    BackupError, CreateOptions, Progress,
     catalog::{Catalog, open_own_directory},
     datadir::{self, SizeLimit},
+    error::BackupError,
     format::{
         difference, encode,
         manifest::{CLAIM_DIR, DATA_DIR, MANIFEST_DIR, Manifest, manifest_key, verification_key},
     },
+    options::CreateOptions,
+    progress::Progress,
     store::{Store, is_full, pieces::PIECE_BYTES},
 };
 

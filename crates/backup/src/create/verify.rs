@@ -10,13 +10,14 @@ use wire::backup::{RESTORE_INEXACT, RestoreRates};
 
 use super::checksums::Checksums;
 use crate::{
-    BackupError, Progress,
     catalog::{CHECKSUM_MISMATCH, Catalog, read_manifest},
+    error::BackupError,
     format::{
         manifest::{Manifest, Series},
         segment::SegmentHeader,
     },
     mysqld::Workspace,
+    progress::Progress,
     restore::{build::Build, finish::describe_converted},
     segments::{self, SegmentSizes},
     store::Store,
@@ -171,7 +172,7 @@ pub(super) fn replay_bases<'a>(
 mod tests {
     use super::*;
     use crate::exactness::tests::copied_from;
-    use crate::restore::plan::tests::{at, backup};
+    use crate::{catalog::tests::backup, format::tests::at};
 
     #[test]
     fn the_replay_starts_from_the_last_backup_that_was_compared() {

@@ -3,62 +3,16 @@
 use wire::backup::{EncryptionStatus, KEY_MISSING, Problem};
 
 use crate::{
-    BackupError,
     catalog::{Backup, Catalog},
-    error::shorten,
-    format::{key_history::KeyNames, segment::SegmentHeader},
+    error::BackupError,
+    format::segment::SegmentHeader,
+    keys::{Identities, KeyNames},
+    util::distinct,
 };
 
-/// These leave room for the action in a message.
-const MISSING_BYTES_MAX: usize = 700;
-const SUPPLIED_BYTES_MAX: usize = 200;
-
-/// The names of the private keys that a command has.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Identities(pub(crate) Vec<String>);
-
 impl Identities {
-    pub(crate) fn can_decrypt(&self, keys: &KeyNames) -> bool {
-        keys.is_plaintext() || keys.0.iter().any(|it| self.0.contains(it))
-    }
-
     pub(crate) fn can_restore(&self, base: &Backup, end: &SegmentHeader) -> bool {
         keys_to_restore(base, Some(end)).all(|it| self.can_decrypt(it))
-    }
-
-    /// Fails with the names of the missing keys. `subject` begins the message.
-    pub(crate) fn require<'a>(
-        &self,
-        subject: &str,
-        needed: impl IntoIterator<Item = &'a KeyNames>,
-    ) -> Result<(), BackupError> {
-        let missing = distinct(needed.into_iter().filter(|it| !self.can_decrypt(it)));
-        if missing.is_empty() {
-            return Ok(());
-        }
-        Err(self.refuse(subject, &missing))
-    }
-
-    /// The error is not permanent, because a retry succeeds once the user has added the keys.
-    pub(crate) fn refuse(&self, subject: &str, missing: &[&KeyNames]) -> BackupError {
-        let missing: Vec<String> = missing.iter().map(ToString::to_string).collect();
-        let missing = shorten(&missing.join(" and "), MISSING_BYTES_MAX);
-        let advice = if self.0.is_empty() {
-            "No keys were supplied. Set store.encryptionSecretName (--encryption-dir) to a Secret \
-             with the private keys in identities"
-                .to_owned()
-        } else {
-            format!(
-                "The supplied keys are {}. Add each missing private key to the end of identities \
-                 in the encryption Secret",
-                shorten(&self.0.join(", "), SUPPLIED_BYTES_MAX)
-            )
-        };
-        let message = format!(
-            "{subject} needs the encryption {missing}. {advice}. `age-keygen -y FILE` shows which \
-             keys a file has. If a key is lost, choose a backup and time that do not need it"
-        );
-        BackupError::other(KEY_MISSING, message)
     }
 }
 
@@ -163,16 +117,6 @@ impl Catalog {
         let is_before = self.newest_known_segment()? < end.keys_since?;
         self.backups.last().filter(|_| is_before)
     }
-}
-
-fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
-    let mut kept = Vec::new();
-    for item in items {
-        if !kept.contains(&item) {
-            kept.push(item);
-        }
-    }
-    kept
 }
 
 #[cfg(test)]

@@ -1,7 +1,10 @@
 //! Each letter stands for a key, so `"AR"` is key A with the recovery key R.
 
 use super::*;
-use crate::restore::plan::tests::{at, backup, set};
+use crate::{
+    catalog::tests::backup,
+    format::tests::{at, set},
+};
 
 fn names(letters: &str) -> Vec<String> {
     letters.chars().map(String::from).collect()

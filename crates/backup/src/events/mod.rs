@@ -16,7 +16,10 @@ use binlog::{CHECKSUM_BYTES, EventHeader, HEADER_BYTES, MAGIC, Query, has_checks
 use gtid::Gtid;
 use jiff::Timestamp;
 
-use crate::binlog::{LogReader, Transaction, invalid, small_event_buffer};
+use crate::{
+    error::invalid,
+    transactions::{LogReader, Transaction, small_event_buffer},
+};
 use input::Input;
 use payload::PayloadReader;
 use query::Meaning;

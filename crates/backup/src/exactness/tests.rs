@@ -4,11 +4,12 @@ use wire::comparison::DifferenceKind;
 
 use super::*;
 use crate::{
+    catalog::tests::backup,
     format::{
         difference::{difference_id, unreadable},
         manifest::Donor,
+        tests::{at, set},
     },
-    restore::plan::tests::{at, backup, set},
 };
 
 const PRIMARY: &str = "00000000-0000-0000-0000-000000000001";

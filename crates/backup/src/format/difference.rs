@@ -4,8 +4,8 @@
 use wire::backup::{DifferenceCause, InstanceDifference};
 use wire::comparison::DifferenceKind;
 
-use super::{encode, sha256};
-use crate::{BackupError, store::Store};
+use super::encode;
+use crate::{error::BackupError, store::Store, util::sha256};
 
 pub(crate) const DIFFERENCE_DIR: &str = "differences";
 

@@ -1,44 +1,13 @@
 //! Records which keys encrypt backups and segments. These records are not encrypted, so a missing
 //! key is known before any download.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 
 use super::segment::SegmentHeader;
+use crate::keys::KeyNames;
 
 /// Bounds a header. An older key is still named by its backups, and by each of its segments.
 const HISTORY_MAX: usize = 32;
-
-/// The names of an object's keys: the cluster's own, then the recovery keys. Any one decrypts it.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(transparent)]
-pub(crate) struct KeyNames(pub(crate) Vec<String>);
-
-impl KeyNames {
-    pub(crate) fn is_plaintext(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    pub(crate) fn first(&self) -> Option<&String> {
-        self.0.first()
-    }
-
-    pub(crate) fn recovery(&self) -> &[String] {
-        self.0.get(1..).unwrap_or_default()
-    }
-}
-
-impl fmt::Display for KeyNames {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = match self.0.as_slice() {
-            [] => "no key".to_owned(),
-            [key] => format!("key {key}"),
-            [key, recovery @ ..] => format!("key {key} (recovery: {})", recovery.join(", ")),
-        };
-        write!(formatter, "{}", text.escape_debug())
-    }
-}
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -10,7 +10,7 @@ use gtid::GtidSet;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::key_history::KeyNames;
+use crate::{error::BackupError, keys::KeyNames};
 
 pub(crate) const MANIFEST_DIR: &str = "backups";
 pub(crate) const DATA_DIR: &str = "data";
@@ -63,12 +63,12 @@ pub(crate) struct Donor {
 }
 
 impl Manifest {
-    pub(crate) fn encode(&self) -> Result<Vec<u8>, crate::BackupError> {
+    pub(crate) fn encode(&self) -> Result<Vec<u8>, BackupError> {
         super::encode_with_keys(self, &self.keys)
     }
 
     /// The number of pieces that fit in this manifest, which has none yet.
-    pub(crate) fn pieces_max(&self) -> Result<usize, crate::BackupError> {
+    pub(crate) fn pieces_max(&self) -> Result<usize, BackupError> {
         /// A hexadecimal SHA-256 with its quotes and comma.
         const ENTRY_BYTES: usize = 67;
         // One entry's worth is left for the digits of `size_bytes`.

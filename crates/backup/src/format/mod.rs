@@ -10,20 +10,14 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
-use sha2::{Digest, Sha256};
 
-use crate::BackupError;
-use key_history::KeyNames;
+use crate::{error::BackupError, keys::KeyNames, util::sha256};
 
 const PLAINTEXT_FORMAT: u32 = 1;
 /// Releases without encryption refuse it, so they do not continue an encrypted archive in plaintext.
 const ENCRYPTED_FORMAT: u32 = 2;
 /// The directory below the store's URL that holds all clusters.
 pub(crate) const ROOT: &str = "v1";
-
-pub(crate) fn sha256(content: &[u8]) -> String {
-    format!("{:x}", Sha256::digest(content))
-}
 
 /// JSON with a checksum of the exact text of `content`.
 #[derive(Serialize, Deserialize)]
@@ -136,9 +130,25 @@ impl fmt::Display for ClusterName {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use gtid::GtidSet;
+    use jiff::Timestamp;
     use proptest::{prelude::*, test_runner::RngSeed};
 
     use super::*;
+
+    /// Parses a GTID set in which the letters `a` to `e` stand for UUIDs.
+    pub(crate) fn set(text: &str) -> GtidSet {
+        let mut text = text.to_owned();
+        for (letter, digit) in ('a'..='e').zip(1..) {
+            let uuid = format!("00000000-0000-0000-0000-00000000000{digit}");
+            text = text.replace(letter, &uuid);
+        }
+        text.parse().unwrap()
+    }
+
+    pub(crate) fn at(second: i64) -> Timestamp {
+        Timestamp::from_second(second).unwrap()
+    }
 
     pub(crate) fn seeded() -> ProptestConfig {
         ProptestConfig {

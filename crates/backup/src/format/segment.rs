@@ -8,18 +8,16 @@ use gtid::{Gtid, GtidSet};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    decode, encode_with_keys,
-    key_history::{KeyNames, KeyUse},
-    sha256,
-};
+use super::{decode, encode_with_keys, key_history::KeyUse};
 use crate::{
-    BackupError,
+    error::BackupError,
+    keys::KeyNames,
     origin::Origin,
     store::{
         Store,
         pieces::{self, STORED_PIECE_BYTES_MAX},
     },
+    util::sha256,
 };
 
 pub(crate) const LOG_DIR: &str = "log";

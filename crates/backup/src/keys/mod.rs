@@ -5,6 +5,7 @@
 
 mod files;
 mod key;
+mod names;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -16,8 +17,9 @@ use std::{
 };
 
 use key::{Identity, Recipient};
+pub(crate) use names::{Identities, KeyNames};
 
-use crate::BackupError;
+use crate::error::BackupError;
 
 /// The most that encryption adds to 16 MiB: 1.6 kB per post-quantum key and 16 bytes per 64 KiB.
 pub(crate) const OVERHEAD_BYTES_MAX: usize = 64 << 10;

@@ -10,10 +10,10 @@ use gtid::GtidSet;
 use jiff::Timestamp;
 
 use crate::{
-    BackupError, FindPredecessorOptions,
     catalog::{Catalog, find_clusters, has_manifest, newest_backup_start},
-    cli::StoreOptions,
+    error::BackupError,
     format::{ClusterName, segment::SegmentHeader},
+    options::{FindPredecessorOptions, StoreOptions},
     store::Store,
 };
 

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use wire::backup::IGNORE_BACKUPS;
 
 use super::Namesake;
-use crate::{BackupError, format::ClusterName};
+use crate::{error::BackupError, format::ClusterName};
 
 pub(super) const AMBIGUOUS: &str = "PredecessorAmbiguous";
 

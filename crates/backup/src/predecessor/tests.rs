@@ -6,12 +6,13 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::{
+    catalog::tests::backup,
     format::{
         encode,
         manifest::{id_prefix, manifest_key},
         segment::segment_key,
+        tests::{at, set},
     },
-    restore::plan::tests::{at, backup, set},
     store::tests::store_options,
 };
 

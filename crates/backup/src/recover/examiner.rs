@@ -14,7 +14,7 @@ use super::{
     steps::{Content, Counts, Step},
     suspects::{Suspect, Suspects},
 };
-use crate::{BackupError, events::Statement, restore::replay::Replayer};
+use crate::{error::BackupError, events::Statement, restore::replay::Replayer};
 
 pub(super) struct Examiner {
     suspects: Suspects,

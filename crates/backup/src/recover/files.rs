@@ -16,7 +16,10 @@ use recovery::{BATCH_ROWS_MAX, EXPORT_FILE, Export, FORMAT, Part, Rows, Table};
 use syntax::quote;
 use wire::backup::SCRATCH_DIR;
 
-use crate::{BackupError, binlog::invalid, create::scratch};
+use crate::{
+    create::scratch,
+    error::{BackupError, invalid},
+};
 
 const BATCH_BYTES: usize = 512 << 10;
 const PART_BYTES: usize = 8 << 20;

@@ -19,13 +19,14 @@ use gtid::{Gtid, GtidSet};
 use wire::backup::{RestoreSummary, SCRATCH_DIR};
 
 use crate::{
-    BackupError, Progress,
     catalog::{Catalog, read_manifest},
-    cli::{MysqldOptions, PodOptions, StoreOptions},
     create::scratch,
-    datadir,
+    datadir, directory,
+    error::BackupError,
     format::{ClusterName, manifest::Series},
     mysqld::{self, Workspace},
+    options::{MysqldOptions, PodOptions, StoreOptions},
+    progress::Progress,
     restore::{
         build::Build,
         locate::{self, RestorePlan},
@@ -84,7 +85,7 @@ pub async fn recover(
     let _lock = scratch::acquire(&options.scratch_dir).await?;
     let work_dir = scratch::work_dir(&options.scratch_dir);
     let directory = work_dir.join("server");
-    datadir::recreate(&directory).await?;
+    directory::recreate(&directory).await?;
     let workspace = Workspace {
         options: &options.mysqld,
         directory: directory.clone(),
@@ -119,7 +120,7 @@ pub async fn recover(
         }
     }
     replayer.finish().await?.server.discard().await?;
-    datadir::remove(&directory).await?;
+    directory::remove(&directory).await?;
     examiner.finish(first_segment)?;
     Ok(RestoreSummary {
         backup: backup.id,

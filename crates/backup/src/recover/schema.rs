@@ -208,7 +208,7 @@ async fn show_create(
     let mut definitions = Vec::new();
     for row in server.query(query).await? {
         let [kind, name] = texts(&row);
-        let object = format!("{kind} {}", crate::mysqld::qualified_name(database, &name));
+        let object = format!("{kind} {}", crate::util::qualified_name(database, &name));
         // A broken view must not prevent the recovery of the rows.
         let definition = match server.query_one(&format!("SHOW CREATE {object}")).await {
             Ok(row) => texts::<4>(&row)

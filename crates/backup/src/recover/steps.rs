@@ -12,11 +12,11 @@ use gtid::{Gtid, GtidSet};
 use recovery::Name;
 
 use crate::{
-    BackupError,
-    binlog::LogReader,
+    error::BackupError,
     events::{Statement, Summary, SummaryReader},
     format::segment::{Segment, segment_key},
     store::{Store, pieces},
+    transactions::LogReader,
 };
 
 /// The rows in a table's row events.

@@ -16,11 +16,10 @@ use super::{
     steps::{Counts, Step},
 };
 use crate::{
-    BackupError,
-    binlog::invalid,
-    error::blocking,
+    error::{BackupError, invalid},
     events::{Summary, SummaryReader, keys::KeyCollector},
     search::lock,
+    util::blocking,
 };
 
 const DATABASE: &str = "katazuke_recovery_work";

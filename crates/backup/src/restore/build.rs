@@ -8,9 +8,11 @@ use jiff::Timestamp;
 
 use super::{finish, replay};
 use crate::{
-    BackupError, Progress, datadir,
+    datadir,
+    error::BackupError,
     format::manifest::Manifest,
     mysqld::{Server, Workspace},
+    progress::Progress,
     segments::SegmentSizes,
     store::Store,
 };

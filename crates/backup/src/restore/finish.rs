@@ -11,9 +11,9 @@ use mysql_async::{Row, prelude::Queryable};
 use syntax::{quote, system_databases::SYSTEM_DATABASES_SQL};
 
 use crate::{
-    BackupError,
-    error::{is_resource_error, shorten},
-    mysqld::{Server, qualified_name},
+    error::{BackupError, is_resource_error},
+    mysqld::Server,
+    util::{qualified_name, shorten},
 };
 
 const ER_LOCK_WAIT_TIMEOUT: u16 = 1205;

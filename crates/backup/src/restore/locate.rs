@@ -11,10 +11,9 @@ use super::{
     unarchived::UnarchivedTarget,
 };
 use crate::{
-    BackupError,
-    binlog::LogReader,
     catalog::{Backup, Catalog, find_clusters, has_manifest},
     encryption::keys_to_restore,
+    error::BackupError,
     exactness,
     format::{
         ClusterName,
@@ -24,6 +23,7 @@ use crate::{
     predecessor::Namesake,
     segments::{self, CLOCK_SKEW, SegmentSizes},
     store::{Store, pieces},
+    transactions::LogReader,
 };
 
 /// A backup and what to replay on top of it.

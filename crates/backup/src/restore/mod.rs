@@ -24,13 +24,15 @@ use std::{
 use wire::backup::{RESTORED_DIR_NAME, RestoreSummary};
 
 use crate::{
-    BackupError, Progress, RestoreOptions,
     catalog::{Catalog, read_manifest},
-    datadir,
-    error::{blocking, shorten},
+    directory,
+    error::BackupError,
     format::{ClusterName, manifest::Series},
     mysqld::{self, Workspace},
+    options::RestoreOptions,
+    progress::Progress,
     store::Store,
+    util::{blocking, shorten},
 };
 use build::Build;
 use locate::RestorePlan;
@@ -82,7 +84,7 @@ pub async fn restore(
         settings: plan.backup.manifest.settings.clone(),
         origin: None,
     };
-    datadir::recreate(&workspace.directory).await?;
+    directory::recreate(&workspace.directory).await?;
     if staged.exists() {
         // Renamed first, because a partly deleted directory must not look complete.
         rename_durably(&staged, &workspace.datadir()).await?;
@@ -93,7 +95,7 @@ pub async fn restore(
     {
         result = Err(error);
     }
-    let removed = datadir::remove(&workspace.directory).await;
+    let removed = directory::remove(&workspace.directory).await;
     let mut summary = match result {
         Ok(summary) => summary,
         Err(error) => {

@@ -8,7 +8,7 @@ use std::io::{self, Read};
 
 use gtid::GtidSet;
 
-use crate::{binlog::Transaction, events::SummaryReader};
+use crate::{events::SummaryReader, transactions::Transaction};
 
 /// Bounds the memory for a statement that is inspected.
 const STATEMENT_BYTES_MAX: u64 = 1 << 20;

@@ -8,11 +8,11 @@ use jiff::Timestamp;
 use server::option_file::OptionFile;
 
 use crate::{
-    BackupError,
-    binlog::Transaction,
     catalog::Backup,
-    encryption::Identities,
+    error::BackupError,
     format::{manifest::Series, segment::SegmentHeader},
+    keys::Identities,
+    transactions::Transaction,
 };
 
 /// Settings that cannot change after initialization, with their defaults.
@@ -152,40 +152,12 @@ pub(super) fn check_compatible(
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
-    use wire::backup::Verification;
-
+mod tests {
     use super::*;
-    use crate::format::manifest::Manifest;
-
-    /// Parses a GTID set in which the letters `a` to `e` stand for UUIDs.
-    pub(crate) fn set(text: &str) -> GtidSet {
-        let mut text = text.to_owned();
-        for (letter, digit) in ('a'..='e').zip(1..) {
-            let uuid = format!("00000000-0000-0000-0000-00000000000{digit}");
-            text = text.replace(letter, &uuid);
-        }
-        text.parse().unwrap()
-    }
-
-    pub(crate) fn at(second: i64) -> Timestamp {
-        Timestamp::from_second(second).unwrap()
-    }
-
-    pub(crate) fn backup(id: &str, second: i64, gtids: &str, first_segment: u64) -> Backup {
-        let manifest = Manifest {
-            id: id.to_owned(),
-            taken_at: at(second),
-            gtids: set(gtids),
-            first_segment,
-            mysql_version: "8.4.2".to_owned(),
-            ..Manifest::default()
-        };
-        Backup {
-            manifest,
-            verification: Some(Verification::default()),
-        }
-    }
+    use crate::{
+        catalog::tests::backup,
+        format::tests::{at, set},
+    };
 
     #[test]
     fn a_time_needs_a_zone() {

@@ -11,7 +11,7 @@ use gtid::GtidSet;
 use jiff::Timestamp;
 
 use super::overtaken;
-use crate::binlog::{LogReader, Transaction};
+use crate::transactions::{LogReader, Transaction};
 
 /// The relay log of one batch, and what the replay has consumed so far.
 #[derive(Default)]

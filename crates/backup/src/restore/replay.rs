@@ -16,12 +16,13 @@ use syntax::quote;
 
 use super::{build::Build, relay_logs::RelayLogs};
 use crate::{
-    BackupError, Progress,
-    error::{blocking, is_resource_error},
+    error::{BackupError, is_resource_error},
     format::segment::{Segment, segment_key},
     mysqld::{Server, Workspace},
+    progress::Progress,
     segments::Prefetcher,
     store::pieces,
+    util::blocking,
 };
 
 /// Relay logs are applied and deleted once they exceed this size.

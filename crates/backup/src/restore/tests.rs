@@ -4,22 +4,17 @@
 use binlog::{HEADER_BYTES, kind};
 use tempfile::TempDir;
 
-use super::{
-    locate::locate,
-    plan::{
-        Target,
-        tests::{at, backup},
-    },
-};
+use super::{locate::locate, plan::Target};
 use crate::{
-    binlog::{Transaction, file_preamble, tests::event},
-    catalog::{Backup, Catalog},
+    catalog::{Backup, Catalog, tests::backup},
     format::{
         manifest::Series,
         segment::{Body, SegmentHeader, read_header, segment_key},
-        sha256,
+        tests::at,
     },
     store::{Store, tests::local_store},
+    transactions::{Transaction, file_preamble, tests::event},
+    util::sha256,
 };
 
 /// The commit times of a segment, and the primary's time at its end, in seconds.

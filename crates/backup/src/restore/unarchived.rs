@@ -9,8 +9,8 @@ use wire::backup::ARCHIVE_STOPPED;
 
 use super::plan::Target;
 use crate::{
-    BackupError, catalog::Catalog, error::shorten, format::segment::SegmentHeader,
-    predecessor::IDLE_SEGMENT_DELAY,
+    catalog::Catalog, error::BackupError, format::segment::SegmentHeader,
+    predecessor::IDLE_SEGMENT_DELAY, util::shorten,
 };
 
 /// The limit of `spec.backup.archiveEvery`. The store does not record the source cluster's value.
@@ -128,7 +128,10 @@ fn describe_gtid(gtid: &Gtid, archived: &GtidSet) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::restore::plan::tests::{at, backup, set};
+    use crate::{
+        catalog::tests::backup,
+        format::tests::{at, set},
+    };
 
     /// The archive ends at second 100, and it is now second 1000.
     fn explain(written_at: i64, base: &str) -> wire::backup::Problem {

@@ -7,7 +7,7 @@ use recovery::search::{Filter, Message, Report};
 use tokio::{io::AsyncWriteExt, time};
 
 use super::{container::Container, search};
-use crate::{BackupError, Progress, cli::StoreOptions};
+use crate::{error::BackupError, options::StoreOptions, progress::Progress};
 
 /// As in the kubectl plugin.
 const EXIT_INCOMPLETE: u8 = 8;

@@ -22,7 +22,7 @@ use tokio::{io::AsyncReadExt, time};
 use wire::layout;
 
 use super::lock;
-use crate::BackupError;
+use crate::error::BackupError;
 
 /// A search needs up to 100 MB.
 const FREE_BYTES_TO_START: u64 = 128 << 20;

@@ -9,8 +9,8 @@ use recovery::search::Report;
 
 use super::TIME_RESOLUTION;
 use crate::{
-    BackupError,
     catalog::Catalog,
+    error::BackupError,
     format::segment::{BreakKind, SegmentHeader},
 };
 
@@ -159,7 +159,7 @@ impl Coverage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{format::segment::Break, restore::plan::tests::at};
+    use crate::format::{segment::Break, tests::at};
 
     #[test]
     fn a_gap_counts_only_within_the_range() {

@@ -15,14 +15,14 @@ use tokio::{sync::mpsc, time};
 
 use super::{Container, PREFETCH_BYTES, lock, print_json};
 use crate::{
-    BackupError,
     archive::wake,
-    cli::StoreOptions,
+    error::BackupError,
     events::{Summary, SummaryReader, keys::KeyCollector},
     format::{
         ClusterName,
         segment::{SegmentHeader, read_header, segment_key},
     },
+    options::StoreOptions,
     restore::locate::open_source,
     segments::{self, Prefetcher},
     store::{Store, pieces},

@@ -254,7 +254,7 @@ mod tests {
     use clap::{Args, Command, FromArgMatches};
 
     use super::*;
-    use crate::restore::plan::tests::{at, set};
+    use crate::format::tests::{at, set};
 
     fn search_for_deletions() -> Matches {
         search_with("--limit=5")

@@ -17,14 +17,15 @@ use jiff::{SignedDuration, Timestamp};
 use recovery::search::Report;
 
 use crate::{
-    BackupError, Progress,
     catalog::{Catalog, find_clusters},
+    error::BackupError,
     events::SummaryReader,
     format::{
         ClusterName, ROOT,
         segment::{Segment, SegmentHeader, read_header, segment_key},
     },
     predecessor::Lineage,
+    progress::Progress,
     restore::{
         locate::{narrow, open_source},
         plan::Target,

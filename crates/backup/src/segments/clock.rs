@@ -11,10 +11,10 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::CLOCK_SKEW;
 use crate::{
-    BackupError,
-    binlog::LogReader,
+    error::BackupError,
     format::segment::{Segment, SegmentHeader, read_header, segment_key},
     store::{Store, pieces},
+    transactions::LogReader,
 };
 
 const CONCURRENT_HEADERS: usize = 16;

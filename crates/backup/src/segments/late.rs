@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use super::clock::if_readable;
 use crate::{
-    BackupError,
+    error::BackupError,
     format::segment::{LateCommits, read_header},
     store::Store,
 };
@@ -36,8 +36,10 @@ pub(crate) async fn find_late_commits(
 mod tests {
     use super::*;
     use crate::{
-        format::segment::{SegmentHeader, segment_key},
-        restore::plan::tests::at,
+        format::{
+            segment::{SegmentHeader, segment_key},
+            tests::at,
+        },
         store::tests::local_store,
     };
 

@@ -13,7 +13,7 @@ use std::{
 use jiff::{SignedDuration, Timestamp};
 
 use crate::{
-    BackupError,
+    error::BackupError,
     format::segment::{LOG_DIR, SegmentHeader, parse_sequence, segment_key, segment_name},
     store::{ListedObject, Store},
 };

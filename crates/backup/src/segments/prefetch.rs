@@ -7,7 +7,7 @@ use futures::{FutureExt, future::RemoteHandle};
 
 use super::SegmentSizes;
 use crate::{
-    BackupError,
+    error::BackupError,
     format::segment::{HEADER_BYTES_MAX, Segment},
     store::{Store, pieces::PIECE_BYTES},
 };

@@ -9,11 +9,9 @@ use bytes::Bytes;
 
 use super::Store;
 use crate::{
-    BackupError,
-    encryption::Identities,
-    error::blocking,
-    format::key_history::KeyNames,
-    keys::{DecryptError, Keys},
+    error::BackupError,
+    keys::{DecryptError, Identities, KeyNames, Keys},
+    util::blocking,
 };
 
 #[derive(Debug)]

@@ -5,7 +5,7 @@ use std::{io, num::NonZero};
 
 use futures::{Stream, StreamExt};
 
-use crate::error::blocking;
+use crate::util::blocking;
 
 /// Four times zstd's window at this level, so that independent frames cost little space.
 pub(super) const BLOCK_BYTES: usize = 2 << 20;

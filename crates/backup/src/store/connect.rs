@@ -13,8 +13,8 @@ use object_store::{
 };
 
 use crate::{
-    BackupError,
-    cli::{Encryption, StoreOptions},
+    error::BackupError,
+    options::{Encryption, StoreOptions},
 };
 
 type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
@@ -279,10 +279,10 @@ fn rejected(error: object_store::Error) -> BackupError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::tests::store_options;
+    use crate::store::{install_crypto_provider, tests::store_options};
 
     fn refusal(arguments: &[&str]) -> String {
-        crate::install_crypto_provider();
+        install_crypto_provider();
         let options = store_options(arguments);
         let secret = Secret::read(&options).unwrap();
         connect(&options, &secret, Checksums::Sent, &|_| None)

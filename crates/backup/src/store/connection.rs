@@ -9,7 +9,7 @@ use std::{
 use object_store::{ObjectStore, path::Path};
 
 use super::connect::{Checksums, Secret, connect};
-use crate::{BackupError, cli::StoreOptions};
+use crate::{error::BackupError, options::StoreOptions};
 
 pub(super) type Client = Arc<dyn ObjectStore>;
 
@@ -92,11 +92,11 @@ impl fmt::Debug for Connection {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::tests::store_options;
+    use crate::store::{install_crypto_provider, tests::store_options};
 
     #[test]
     fn the_client_is_replaced_only_when_the_secret_changes() {
-        crate::install_crypto_provider();
+        install_crypto_provider();
         let secret = tempfile::tempdir().unwrap();
         let write =
             |key: &str, value: &str| std::fs::write(secret.path().join(key), value).unwrap();

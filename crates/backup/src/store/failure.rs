@@ -4,7 +4,7 @@ use std::{error::Error, io};
 
 use object_store::client::HttpError;
 
-use crate::BackupError;
+use crate::error::BackupError;
 
 /// The reason of a write that fails for lack of space or quota.
 pub(super) const STORE_FULL: &str = "StoreFull";

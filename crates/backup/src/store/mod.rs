@@ -27,7 +27,7 @@ use object_store::{
     path::Path,
 };
 
-use crate::{BackupError, cli::StoreOptions, datadir};
+use crate::{directory, error::BackupError, options::StoreOptions};
 pub(crate) use cipher::Cipher;
 use cipher::KeyFiles;
 pub(crate) use compress::compressed_size;
@@ -71,7 +71,7 @@ pub(crate) struct Version(Option<String>);
 impl Store {
     /// Reads the credentials. Sends no request. Requests fail within seconds of an outage.
     pub(crate) fn open(options: &StoreOptions) -> Result<Self, BackupError> {
-        crate::install_crypto_provider();
+        install_crypto_provider();
         let (connection, prefix) = Connection::open(options)?;
         Ok(Self {
             connection: Arc::new(connection),
@@ -425,10 +425,15 @@ impl Store {
         }
         let directory = format!("{parent}/{name}");
         match self.local_path(&self.path(&directory)) {
-            Some(path) => datadir::remove(&path).await,
+            Some(path) => directory::remove(&path).await,
             None => self.delete_matching(&directory, |_| true).await.map(drop),
         }
     }
+}
+
+/// Selects the TLS provider for mysql_async and reqwest. An error means it is already installed.
+fn install_crypto_provider() {
+    let _already_installed = rustls::crypto::ring::default_provider().install_default();
 }
 
 #[cfg(test)]

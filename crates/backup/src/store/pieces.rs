@@ -15,10 +15,9 @@ use super::{
     compress::{self, BLOCK_BYTES},
 };
 use crate::{
-    BackupError,
-    error::blocking,
-    format::{key_history::KeyNames, sha256},
-    keys::OVERHEAD_BYTES_MAX,
+    error::BackupError,
+    keys::{KeyNames, OVERHEAD_BYTES_MAX},
+    util::{blocking, sha256},
 };
 
 /// The size of every piece but the last, before encryption.

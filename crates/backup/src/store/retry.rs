@@ -11,7 +11,7 @@ use super::{
     connection::Client,
     failure::{Failure, Kind, Operation},
 };
-use crate::BackupError;
+use crate::error::BackupError;
 
 /// How long a Job waits for one request to succeed.
 const OUTAGE_MAX: Duration = Duration::from_mins(10);

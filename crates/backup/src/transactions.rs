@@ -7,17 +7,13 @@ use binlog::{EventHeader, GtidEvent, HEADER_BYTES, MAGIC, has_checksums, kind, m
 use gtid::Gtid;
 use jiff::Timestamp;
 
-use crate::mysqld::qualified_name;
+use crate::{error::invalid, util::qualified_name};
 
 /// The limit for events that are buffered: format descriptions, rotations and GTID events.
 const SMALL_EVENT_BYTES_MAX: usize = 4096;
 /// The CRC-32 of any event that ends in its own correct CRC-32.
 pub(crate) const CRC_RESIDUE: u32 = 0x2144_df1c;
 const IGNORABLE_FLAG: u8 = 0x80;
-
-pub(crate) fn invalid(problem: impl Into<String>) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, problem.into())
-}
 
 pub(crate) fn body_bytes(header: &EventHeader) -> io::Result<usize> {
     let bytes = header.body_bytes();

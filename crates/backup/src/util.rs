@@ -1,0 +1,42 @@
+//! Small helpers that know nothing about backups.
+
+use std::io;
+
+use sha2::{Digest, Sha256};
+use syntax::quote;
+
+/// Cuts `text` to at most `bytes_max`. Control characters become spaces, so that the JSON form is
+/// at most twice as long.
+pub(crate) fn shorten(text: &str, bytes_max: usize) -> String {
+    let text = text.replace(char::is_control, " ");
+    if text.len() <= bytes_max {
+        return text;
+    }
+    format!("{}…", &text[..text.floor_char_boundary(bytes_max - 3)])
+}
+
+pub(crate) fn qualified_name(schema: &str, name: &str) -> String {
+    format!("{}.{}", quote::identifier(schema), quote::identifier(name))
+}
+
+pub(crate) fn sha256(content: &[u8]) -> String {
+    format!("{:x}", Sha256::digest(content))
+}
+
+/// Runs file and compression work off the async threads.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    tokio::task::spawn_blocking(work).await?
+}
+
+/// Keeps the first of equal items.
+pub(crate) fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut kept = Vec::new();
+    for item in items {
+        if !kept.contains(&item) {
+            kept.push(item);
+        }
+    }
+    kept
+}
