@@ -66,7 +66,6 @@ struct Totals {
 async fn measure(root: &Store, cluster: &ClusterName) -> Result<Option<StoreUsage>, BackupError> {
     let directory = cluster.directory();
     let listed = root.fold_objects(&directory, "", |totals: &mut Totals, object| {
-        let written_at = object.written_at.filter(|it| *it > Timestamp::UNIX_EPOCH);
         totals.objects += 1;
         totals.backups += u64::from(
             object
@@ -75,7 +74,9 @@ async fn measure(root: &Store, cluster: &ClusterName) -> Result<Option<StoreUsag
                 .is_some_and(|it| it.0 == MANIFEST_DIR),
         );
         totals.bytes += object.bytes;
-        totals.last_write = totals.last_write.max(written_at.unwrap_or(Timestamp::MAX));
+        totals.last_write = totals
+            .last_write
+            .max(object.written_at.unwrap_or(Timestamp::MAX));
         ControlFlow::Continue(())
     });
     let totals = listed.await?;

@@ -1,7 +1,11 @@
 //! Small helpers that know nothing about backups.
 
-use std::io;
+use std::{
+    io,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
 
+use jiff::Timestamp;
 use sha2::{Digest, Sha256};
 use syntax::quote;
 
@@ -39,4 +43,13 @@ pub(crate) fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
         }
     }
     kept
+}
+
+/// Converts Unix time. A value that is out of range becomes 1970.
+pub(crate) fn to_timestamp(second: i64) -> Timestamp {
+    Timestamp::from_second(second).unwrap_or_default()
+}
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -16,6 +16,7 @@ use crate::{
     mysqld::{self, Workspace, path_option},
     options::CreateOptions,
     origin::{self, Origin},
+    util::to_timestamp,
 };
 
 const DONOR_CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -76,7 +77,7 @@ pub(super) async fn clone_donor<'a>(
     tracing::info!(%donor, "clone started");
     let cloned = server.execute(&statement).await;
     tracing::info!(%donor, succeeded = cloned.is_ok(), "clone finished");
-    let taken_at = Timestamp::from_second(Timestamp::now().as_second()).unwrap_or_default();
+    let taken_at = to_timestamp(Timestamp::now().as_second());
     server.discard().await?;
     directory::remove(&recipient.directory).await?;
     cloned.map(|()| ClonedData {

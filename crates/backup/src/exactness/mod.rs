@@ -10,6 +10,7 @@ use wire::backup::{
 use crate::{
     catalog::{Backup, Catalog},
     format::{manifest::Series, segment::SegmentHeader},
+    util::to_timestamp,
 };
 
 /// Where the restores from one backup stop being exact.
@@ -205,10 +206,6 @@ impl Catalog {
 fn knows(backup: &Backup, id: &str) -> bool {
     let donor = backup.manifest.donor.as_ref();
     donor.is_some_and(|donor| donor.known_differences.contains(id))
-}
-
-fn to_timestamp(second: i64) -> Timestamp {
-    Timestamp::from_second(second).unwrap_or_default()
 }
 
 /// Completes the sentence "…, because".

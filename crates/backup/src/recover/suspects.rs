@@ -18,8 +18,7 @@ use super::{
 use crate::{
     error::{BackupError, invalid},
     events::{Summary, SummaryReader, keys::KeyCollector},
-    search::lock,
-    util::blocking,
+    util::{blocking, lock},
 };
 
 const DATABASE: &str = "katazuke_recovery_work";

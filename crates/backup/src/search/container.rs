@@ -21,8 +21,7 @@ use syntax::size::format_size;
 use tokio::{io::AsyncReadExt, time};
 use wire::layout;
 
-use super::lock;
-use crate::error::BackupError;
+use crate::{error::BackupError, util::lock};
 
 /// A search needs up to 100 MB.
 const FREE_BYTES_TO_START: u64 = 128 << 20;

@@ -13,7 +13,7 @@ use recovery::search::Statement;
 use recovery::{Logged, Request, Watch};
 use tokio::{sync::mpsc, time};
 
-use super::{Container, PREFETCH_BYTES, lock, print_json};
+use super::{Container, PREFETCH_BYTES, print_json};
 use crate::{
     archive::wake,
     error::BackupError,
@@ -26,6 +26,7 @@ use crate::{
     restore::locate::open_source,
     segments::{self, Prefetcher},
     store::{Store, pieces},
+    util::lock,
 };
 
 const LINES_PER_WRITE: usize = 1000;

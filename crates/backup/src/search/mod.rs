@@ -10,7 +10,7 @@ mod matches;
 use std::{
     io::Read,
     ops::RangeInclusive,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use jiff::{SignedDuration, Timestamp};
@@ -32,6 +32,7 @@ use crate::{
     },
     segments::{self, CLOCK_SKEW, Prefetcher, SegmentSizes},
     store::{Store, pieces},
+    util::lock,
 };
 pub use command::SearchOptions;
 pub(crate) use command::{lower_priority, print_json, run};
@@ -253,8 +254,4 @@ async fn scan(
         Ok(())
     };
     pieces::decompress(segment.into_pieces(store), &operation, read).await
-}
-
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -2,7 +2,7 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use bytes::Bytes;
@@ -11,7 +11,7 @@ use super::Store;
 use crate::{
     error::BackupError,
     keys::{DecryptError, Identities, KeyNames, Keys},
-    util::blocking,
+    util::{blocking, lock},
 };
 
 #[derive(Debug)]
@@ -27,12 +27,6 @@ impl KeyFiles {
             directory,
             last_read: Mutex::default(),
         }
-    }
-
-    fn last_read(&self) -> MutexGuard<'_, Cipher> {
-        self.last_read
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -87,7 +81,7 @@ impl Store {
         let loaded = blocking(move || Ok(load(&directory))).await;
         let keys = loaded.map_err(BackupError::io("read the encryption keys"))??;
         let cipher = Cipher(Some(Arc::new(keys)));
-        self.key_files.last_read().clone_from(&cipher);
+        lock(&self.key_files.last_read).clone_from(&cipher);
         Ok(cipher)
     }
 
@@ -106,7 +100,7 @@ impl Store {
         if names.is_plaintext() {
             return Ok(piece);
         }
-        let mut cipher = self.key_files.last_read().clone();
+        let mut cipher = lock(&self.key_files.last_read).clone();
         if !cipher.identities().can_decrypt(names) {
             cipher = self.read_keys(Keys::load_identities).await?;
         }

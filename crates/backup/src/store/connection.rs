@@ -3,13 +3,13 @@
 
 use std::{
     fmt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use object_store::{ObjectStore, path::Path};
 
 use super::connect::{Checksums, Secret, connect};
-use crate::{error::BackupError, options::StoreOptions};
+use crate::{error::BackupError, options::StoreOptions, util::lock};
 
 pub(super) type Client = Arc<dyn ObjectStore>;
 
@@ -52,7 +52,7 @@ impl Connection {
 
     /// Returns a client with the Secret's current keys.
     pub(super) fn client(&self) -> Result<Client, BackupError> {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         let secret = Secret::read(&self.options)?;
         if secret != state.secret {
             *state = State::build(&self.options, secret, state.checksums)?.0;
@@ -64,7 +64,7 @@ impl Connection {
     /// Turns S3 checksum headers off or on, unless the client that `failed` is already replaced.
     /// Buckets with Object Lock require them, and some compatible services reject them.
     pub(super) fn switch_checksums(&self, failed: &Client) -> Result<(), BackupError> {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         let is_compatible_service =
             self.options.url.starts_with("s3:") && self.options.endpoint.is_some();
         if is_compatible_service && Arc::ptr_eq(&state.client, failed) {
@@ -75,10 +75,6 @@ impl Connection {
             *state = State::build(&self.options, state.secret.clone(), checksums)?.0;
         }
         Ok(())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -22,7 +22,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use jiff::Timestamp;
 use object_store::{
     Error::{AlreadyExists, NotFound, PermissionDenied},
-    GetOptions, ObjectStore, ObjectStoreExt, PutMode,
+    GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode,
     local::LocalFileSystem,
     path::Path,
 };
@@ -220,9 +220,7 @@ impl Store {
         let head = self.request(Operation::Read, key, |client| async move {
             client.head(path).await
         });
-        // The S3 client reports a missing Last-Modified header as 1970.
-        let seconds = head.await?.last_modified.timestamp();
-        Ok(Timestamp::from_second(seconds).ok().filter(|_| seconds > 0))
+        Ok(last_modified(&head.await?))
     }
 
     /// Whether the store still holds a version of a deleted object. Some services assign version
@@ -322,7 +320,7 @@ impl Store {
                 let entry = ListedObject {
                     name: name.to_owned(),
                     bytes: object.size,
-                    written_at: Timestamp::from_second(object.last_modified.timestamp()).ok(),
+                    written_at: last_modified(&object),
                 };
                 if step(&mut result, entry).is_break() {
                     break;
@@ -431,6 +429,12 @@ impl Store {
     }
 }
 
+/// The S3 client reports a missing Last-Modified header as 1970.
+fn last_modified(object: &ObjectMeta) -> Option<Timestamp> {
+    let seconds = object.last_modified.timestamp();
+    Timestamp::from_second(seconds).ok().filter(|_| seconds > 0)
+}
+
 /// Selects the TLS provider for mysql_async and reqwest. An error means it is already installed.
 fn install_crypto_provider() {
     let _already_installed = rustls::crypto::ring::default_provider().install_default();
@@ -450,5 +454,20 @@ pub(crate) mod tests {
     pub(crate) fn local_store(directory: &std::path::Path) -> Store {
         let url = format!("--store-url=file://{}", directory.display());
         Store::open(&store_options(&[&url])).unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_time_of_1970_is_unknown_in_a_listing_too() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = local_store(directory.path());
+        store.put("log/0", Bytes::new()).await.unwrap();
+        let file = std::fs::File::open(directory.path().join("log/0")).unwrap();
+        file.set_modified(std::time::UNIX_EPOCH).unwrap();
+        let listed = store.fold_objects("log", "", |times: &mut Vec<_>, object| {
+            times.push(object.written_at);
+            ControlFlow::Continue(())
+        });
+        assert_eq!(listed.await.unwrap(), [None]);
+        assert_eq!(store.written_at("log/0").await.unwrap(), None);
     }
 }
