@@ -185,6 +185,24 @@ fn resource_reconciliation_does_not_import_the_ha_pass() {
     }
 }
 
+/// The scenarios and the simulator see only what `core` decides.
+#[test]
+fn operator_does_not_change_the_plan() {
+    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../operator/src");
+    for file in rust_files(src.join("cluster/ha")) {
+        let source = std::fs::read_to_string(&file).unwrap();
+        for change in [
+            "mut plan",
+            "mut Plan",
+            "mut judgement",
+            "mut Judgement",
+            "WriteRecord(Box",
+        ] {
+            assert!(!source.contains(change), "{}: {change}", file.display());
+        }
+    }
+}
+
 #[test]
 fn finds_plain_grouped_inline_and_relative_imports() {
     let source = "use crate::a::x;\nuse crate::{\n b::{y, z},\n c,\n};\n// crate::no\n\

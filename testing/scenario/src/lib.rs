@@ -5,6 +5,7 @@
 mod cluster;
 mod differences;
 mod disk;
+mod first_start;
 mod record;
 mod server;
 mod source;
@@ -60,6 +61,7 @@ pub fn parse_snapshot(text: &str) -> std::result::Result<Observed, ParseError> {
         manual_fences: ManualFences::default(),
         unknown_annotations: Vec::new(),
         adoption: katazuke_core::observed::AdoptionFacts::default(),
+        first_start: katazuke_core::observed::FirstStart::default(),
         primary_endpoints: None,
         pinned_primary: None,
         waits: WaitDurations::default(),
@@ -135,6 +137,11 @@ fn parse_line(observed: &mut Observed, line: &str) -> Result<()> {
             return Ok(());
         }
         "adoption" => return cluster::parse_adoption(&mut observed.adoption, rest),
+        "first-start" => first_start::parse_facts(&mut observed.first_start, &tokens)?,
+        "restore" => {
+            observed.first_start.pending_restore = Some(first_start::parse_restore(&tokens)?);
+        }
+        "first-pvcs" => observed.first_start.never_started = first_start::parse_pvcs(&tokens)?,
         "unknown" => {
             observed.unknown_annotations.push(rest.trim().to_owned());
             return Ok(());

@@ -73,6 +73,7 @@ impl Simulation {
             invalid_request: None,
             unknown_annotations: Vec::new(),
             adoption: katazuke_core::observed::AdoptionFacts::default(),
+            first_start: katazuke_core::observed::FirstStart::default(),
             primary_endpoints: None,
             pinned_primary: self.operators[operator].pinned,
             is_rolling_out: self

@@ -5,7 +5,7 @@ use std::fmt;
 use super::command::rebuild_offer;
 use super::instance::missing_rows;
 use super::{Render, primary_activity, primary_name, semi_sync_replicas};
-use crate::observed::{Observed, SettingDrift};
+use crate::observed::{Observed, SettingDrift, UnboundPvc};
 use crate::reason::{
     ConditionDetail, ExternalChange, LifecycleReason, OpeningReason, PendingChange,
     PodDeletionCause, ServingReason,
@@ -36,6 +36,23 @@ impl Render for LifecycleReason {
                 "The cluster is initialized once every instance reports an empty volume \
                  (spec.replicas is {replicas})."
             ),
+            Self::Restoring(Some(message)) => message.clone(),
+            Self::Restoring(None) => "Waiting for the restore to start.".to_owned(),
+            Self::AwaitingRestoredPvc { generation } => format!(
+                "No instance starts until the restored PVC data-{}-{generation} belongs to this \
+                 cluster. If `kubectl katazuke restore --replace` was interrupted, run it again.",
+                observed.name(Ordinal(0))
+            ),
+            Self::UnboundPvc(UnboundPvc::WithClass) => {
+                "If spec.storage is wrong, correct it and apply the manifest again. The operator \
+                 then recreates the unbound PVCs."
+                    .to_owned()
+            }
+            Self::UnboundPvc(UnboundPvc::WithoutClass) => {
+                "There is no default StorageClass. Set spec.storage.storageClassName to a class \
+                 from `kubectl get storageclass`, and apply the manifest again."
+                    .to_owned()
+            }
         }
     }
 }
@@ -381,6 +398,7 @@ impl fmt::Display for PodDeletionCause {
             Self::OutdatedAndUnhealthy => f.write_str("its spec changed and it is unhealthy"),
             Self::OutdatedAndNotStarting => f.write_str("its spec changed and it fails to start"),
             Self::Terminated => f.write_str("its containers have terminated"),
+            Self::PvcDeleted => f.write_str("its PVC was deleted"),
             Self::Rebuild {
                 generation,
                 deletes_pvc,

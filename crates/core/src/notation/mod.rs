@@ -17,6 +17,7 @@
 mod print;
 mod print_agent;
 mod print_differences;
+mod print_first_start;
 mod print_snapshot;
 
 pub use print::{format_gtids, format_plan};

@@ -7,6 +7,7 @@ use std::fmt::Display;
 use super::print::{format_gtids, format_record, role_keyword};
 use super::print_agent::{format_stored_record, write_data_dir, write_server};
 use super::print_differences::finding_lines;
+use super::print_first_start::first_start_lines;
 use crate::observed::{
     AdoptionFacts, Agent, IgnoredAdoption, Instance, ManualFences, Mysqld, Observed, OperatingMode,
     Pod, Pvc, ReadPolicy, RebuildPolicy, ReplicaShortagePolicy, RetentionMark, RetentionReason,
@@ -57,6 +58,7 @@ pub fn format_snapshot(observed: &Observed) -> String {
     }
     lines.extend(observed.pinned_primary.map(|it| format!("pinned: {it}")));
     lines.extend(adoption_line(observed.adoption));
+    lines.extend(first_start_lines(&observed.first_start));
     for key in &observed.unknown_annotations {
         lines.push(format!("unknown: {key}"));
     }

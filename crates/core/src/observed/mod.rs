@@ -5,6 +5,7 @@ mod adoption;
 mod desired;
 mod drift;
 mod findings;
+mod first_start;
 mod manual_changes;
 mod membership;
 mod names;
@@ -36,6 +37,9 @@ pub use desired::{
 };
 pub use drift::SettingDrift;
 pub use findings::{BinlogFilters, Difference, EqualServers, Findings, Proof, RowMismatch};
+pub use first_start::{
+    FirstPvcs, FirstStart, OutdatedPvc, PendingRestore, PvcChange, RestoredPvc, UnboundPvc,
+};
 pub(crate) use parsed::is_table_lock_wait;
 pub use parsed::{
     Job, JobKind, RejectedCommand, RejectedKind, ReplicationError, ReplicationErrorKind,
@@ -116,6 +120,7 @@ pub struct Observed {
     pub unknown_annotations: Vec<String>,
     /// The PVCs of earlier clusters, and the request to adopt them.
     pub adoption: AdoptionFacts,
+    pub first_start: FirstStart,
     /// The endpoints of the primary Service, if known.
     pub primary_endpoints: Option<PrimaryEndpoints>,
     /// The instance that the primary Service selects by its ordinal instead of the role label.

@@ -4,10 +4,12 @@
 mod adopt;
 mod appliers;
 mod bootstrap;
+mod corrections;
 mod donor;
 mod durability;
 mod empty_transactions;
 mod failover;
+mod first_start;
 mod forced_promotion;
 mod former_primaries;
 mod join;
@@ -54,6 +56,11 @@ pub fn plan(observed: &Observed, judgement: &Judgement) -> Plan {
 
 /// Like [`plan()`], but shares the replica states with the rest of the pass.
 pub fn plan_classified(observed: &Classified<'_>, judgement: &Judgement) -> Plan {
+    // Not filtered: the cluster has never served, and a Pod that cannot start keeps a terminating
+    // PVC of an earlier cluster in the way.
+    if let Some(plan) = first_start::plan(observed, judgement) {
+        return plan;
+    }
     let deletes_protected_pod = |action: &Action| {
         matches!(action, Action::DeletePod { ordinal, .. }
             if terminating_pvc::is_pod_protected(observed, *ordinal))

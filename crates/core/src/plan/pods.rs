@@ -74,7 +74,7 @@ pub(super) fn plan_offline(observed: &Observed) -> PlanBuilder {
     steps
 }
 
-fn delete_pod(ordinal: Ordinal, pod: &Pod, cause: PodDeletionCause) -> Action {
+pub(super) fn delete_pod(ordinal: Ordinal, pod: &Pod, cause: PodDeletionCause) -> Action {
     Action::DeletePod {
         ordinal,
         uid: pod.uid.clone(),

@@ -2,7 +2,7 @@
 
 use gtid::GtidSet;
 
-use crate::observed::SettingDrift;
+use crate::observed::{SettingDrift, UnboundPvc};
 use crate::record::Ordinal;
 use crate::situation::Situation;
 
@@ -14,6 +14,9 @@ pub enum LifecycleReason {
     Offline,
     Initializing(Ordinal),
     AwaitingEmptyVolumes,
+    Restoring(Option<String>),
+    AwaitingRestoredPvc { generation: u32 },
+    UnboundPvc(UnboundPvc),
 }
 
 /// Why a running primary does not accept writes yet.
@@ -124,5 +127,6 @@ pub enum PodDeletionCause {
     OutdatedAndUnhealthy,
     OutdatedAndNotStarting,
     Terminated,
+    PvcDeleted,
     Rebuild { generation: u32, deletes_pvc: bool },
 }

@@ -4,4 +4,5 @@ pub(crate) mod adoption;
 pub mod annotations;
 pub mod approval;
 pub mod manual_fence;
+pub(crate) mod restore;
 pub mod switchover_request;

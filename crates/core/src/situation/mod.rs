@@ -2,6 +2,7 @@
 //! not used as evidence.
 
 pub(crate) mod degraded_reasons;
+mod first_start;
 pub(crate) mod lost_node;
 mod scale_down;
 mod serving;
@@ -128,6 +129,17 @@ pub fn judge(observed: &Observed) -> Judgement {
 
 /// Like [`judge`], but shares the replica states with the rest of the pass.
 pub fn judge_classified(observed: &Classified<'_>) -> Judgement {
+    let diagnosis = diagnose(observed);
+    let diagnosis = first_start::judge_restore(observed, diagnosis.situation).unwrap_or(diagnosis);
+    let situation = diagnosis.situation;
+    let diagnosis = diagnosis.with(first_start::unbound_pvc_advice(observed, situation));
+    Judgement {
+        situation,
+        why: diagnosis.reasons.render(observed),
+    }
+}
+
+fn diagnose(observed: &Classified<'_>) -> Diagnosis {
     let diagnosis = first_matching_situation(observed);
     let situation = diagnosis.situation;
     let is_stopped = matches!(situation, Situation::Deleting | Situation::Offline);
@@ -136,16 +148,12 @@ pub fn judge_classified(observed: &Classified<'_>) -> Judgement {
     let terminating =
         terminating_pvc::terminating_reason(observed).filter(|_| situation != Situation::Deleting);
     let marks = crate::differences::reasons(observed).into_iter();
-    let diagnosis = diagnosis
+    diagnosis
         .with(marks.filter(|_| !is_stopped))
         .with(manual_fence::fence_reasons(observed, situation))
         .with(slow)
         .with(terminating)
-        .with(annotations::annotation_problems(observed, situation));
-    Judgement {
-        situation,
-        why: diagnosis.reasons.render(observed),
-    }
+        .with(annotations::annotation_problems(observed, situation))
 }
 
 /// Whether `reason` is among the reasons for the cluster's situation.

@@ -54,6 +54,7 @@ impl ModelState {
             invalid_request: None,
             unknown_annotations: Vec::new(),
             adoption: katazuke_core::observed::AdoptionFacts::default(),
+            first_start: katazuke_core::observed::FirstStart::default(),
             primary_endpoints: None,
             pinned_primary: None,
             is_rolling_out: false,

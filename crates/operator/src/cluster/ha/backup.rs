@@ -1,59 +1,13 @@
-//! The HA loop's interface to the backup task: it waits for a restore, warns of data that a
-//! restore has left out or would leave out, and announces clones.
+//! The HA loop's interface to the backup task: it warns of data that a restore has left out or
+//! would leave out, and announces clones.
 
-use api::{ClusterWarning, MySQLCluster, RESTORED, RestorePhase};
-use katazuke_core::observed::{JobKind, OperatingMode};
-use katazuke_core::{Action, AgentCommand, Judgement, Observed, Plan, Situation, Version};
-use manifests::backup::predecessor::effective_restore;
+use api::{ClusterWarning, MySQLCluster, RestorePhase};
+use katazuke_core::observed::JobKind;
+use katazuke_core::{Action, AgentCommand, Observed, Plan, Situation};
 use wire::backup::{IGNORE_BACKUPS, STAGE_DONOR_BUSY};
 
 use super::decision::PassDecision;
-use super::managed_cluster::ManagedCluster;
-use crate::backup::awaits_restore;
 use crate::context::backup::{BackupReport, CloneActivity, SharedBackupState};
-use crate::model::adoption::is_adoption_requested;
-use crate::model::earlier_volumes::EarlierVolumes;
-
-/// Replaces the bootstrap plan, which would create Pods, until the first volume has its data. If
-/// earlier clusters have left PVCs, it first records volume generations that avoid them.
-pub(super) fn wait_for_restore(
-    managed: &ManagedCluster,
-    cluster: &MySQLCluster,
-    observed: &Observed,
-    judgement: &mut Judgement,
-    plan: &mut Plan,
-) {
-    if !awaits_restore(cluster) || is_adoption_requested(cluster) {
-        return;
-    }
-    let pvcs = managed.context.caches.pvcs.for_cluster(&managed.key);
-    let volumes = EarlierVolumes::new(cluster, pvcs.values().map(|pvc| &**pvc));
-    let mut instances = observed.instances.values();
-    // Such a cluster is StatusBehind if it has a PVC that the empty record does not explain.
-    let is_new = observed.record.version == Version(0)
-        && observed.spec.mode == OperatingMode::Run
-        && instances.all(|instance| instance.pod.present().is_none())
-        && !volumes.has_cluster_served()
-        && volumes.uid_to_ignore().is_none();
-    if judgement.situation != Situation::Bootstrapping && !is_new {
-        return;
-    }
-    let report = managed.shared.backup.report(cluster.status.as_ref());
-    judgement.situation = Situation::Bootstrapping;
-    judgement.why = match report.condition(RESTORED) {
-        Some(condition) => condition.message.clone(),
-        None => "Waiting for the restore to start.".to_owned(),
-    };
-    let generations = volumes.free_generations();
-    // Without a source, the cluster could still start empty beside the earlier data.
-    *plan = if is_new && !generations.is_empty() && effective_restore(cluster).is_some() {
-        let mut record = observed.record.next();
-        record.generations = generations;
-        Plan::Do(vec![Action::WriteRecord(Box::new(record))])
-    } else {
-        Plan::Wait(judgement.why.clone())
-    };
-}
 
 /// Warns that the cluster started without the data of an earlier one that has backups.
 pub(super) fn unrestored_warning(

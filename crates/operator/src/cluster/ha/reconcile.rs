@@ -35,7 +35,7 @@ use super::status::application::{ApplicationReport, old_agent_warnings};
 use super::status::comparison::PrimaryReport;
 use super::status::versions::ReportedVersions;
 use super::status::writer::{StatusWriter, report_invalid_record};
-use super::{backup, first_start, resource_requests, restored_volume};
+use super::{backup, resource_requests};
 use crate::agents::{AgentPool, AgentSnapshot, heartbeat_interval};
 use crate::context::agent_access::{agent_addresses, cached_ca};
 use crate::context::{Context, ResourceReport, SharedClusterState};
@@ -191,18 +191,8 @@ impl HaReconciler {
             self.observer
                 .observe(&self.cluster, &base, &self.agents, agents, resources)?;
         let classified = Classified::new(&observed);
-        let mut judgement = judge_classified(&classified);
-        let mut plan = plan_classified(&classified, &judgement);
-        backup::wait_for_restore(&self.cluster, &base, &observed, &mut judgement, &mut plan);
-        restored_volume::wait_for_pvc(&self.cluster, &base, &observed, &mut judgement, &mut plan);
-        first_start::apply_corrections(
-            &self.cluster,
-            &base,
-            resources,
-            &observed,
-            &mut judgement,
-            &mut plan,
-        );
+        let judgement = judge_classified(&classified);
+        let plan = plan_classified(&classified, &judgement);
         let old_agent_warnings = old_agent_warnings(&observed, &base.spec, resources);
         let due = self
             .delays

@@ -4,6 +4,7 @@
 
 mod agent;
 mod findings;
+mod first_start;
 pub(super) mod observer;
 mod role_labels;
 mod route;
@@ -18,9 +19,9 @@ use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod as KubePod, Po
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use katazuke_core::conditions::ROLLING_OUT;
 use katazuke_core::observed::{
-    DeferredChanges, Instance, ManualFences, ObservationFailure, Observed, OperatingMode, Pod, Pvc,
-    ReadPolicy, RebuildPolicy, RejectedCommand, ReplicaShortagePolicy, Role, ScaleDownPolicy, Seen,
-    Spec, SwitchoverRequest, WaitDurations,
+    DeferredChanges, FirstStart, Instance, ManualFences, ObservationFailure, Observed,
+    OperatingMode, Pod, Pvc, ReadPolicy, RebuildPolicy, RejectedCommand, ReplicaShortagePolicy,
+    Role, ScaleDownPolicy, Seen, Spec, SwitchoverRequest, WaitDurations,
 };
 use katazuke_core::record::{Ordinal, Record};
 use katazuke_core::requests::approval::{self, AnnotationKind, Approval};
@@ -112,6 +113,8 @@ pub(super) fn observe(inputs: &SnapshotInputs<'_>) -> Observed {
         unused_pvcs: unused_pvcs::find_unused_pvcs(inputs, replicas),
         // The observer adds them once a valid spec tells which of them are wanted.
         prepared_pvcs: Vec::new(),
+        // The observer adds it while no primary is recorded.
+        first_start: FirstStart::default(),
         record: inputs.record.clone(),
         cluster: name,
         instances,

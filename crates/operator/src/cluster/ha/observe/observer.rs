@@ -10,6 +10,7 @@ use katazuke_core::waits::WaitTimers;
 use katazuke_core::{Action, Observed};
 use tokio::time::Instant;
 
+use super::first_start::observe_first_start;
 use super::role_labels::RoleLabelCache;
 use super::unused_pvcs::find_prepared_pvcs;
 use super::{SnapshotInputs, observe};
@@ -80,6 +81,10 @@ impl Observer {
         let mut observed = observe(&inputs);
         if let Some(spec) = &resources.valid_spec {
             observed.prepared_pvcs = find_prepared_pvcs(&inputs, &spec.cluster);
+        }
+        if record.primary.is_none() {
+            let backup = cluster.shared.backup.report(base.status.as_ref());
+            observed.first_start = observe_first_start(&inputs, resources, &backup);
         }
         if resources.valid_spec.iter().any(|spec| spec.holds_volumes) {
             hide_planned_replacements(&mut observed);
