@@ -7,6 +7,7 @@
 # availability invariants L2 and L3 (testing/sim/src/in_use), and story 102 those
 # with differing rows (testing/sim/src/rows). Story 103 adds a shortage of volumes.
 # Story 104 skips the seeds without a demotion (testing/sim/src/standby/demotion.rs).
+# Story 105 skips those without a restore, adoption or correction (testing/sim/src/origin.rs).
 
 - name: cas-off
   rule: R1
@@ -1068,3 +1069,169 @@
     - file: crates/core/src/replication/routing.rs
       find: let to = is_needed.then_some(primary);
       put: let to = (is_needed && observed.pinned_primary.is_some()).then_some(primary);
+
+- name: restore-not-awaited
+  rule: fs-1
+  what: Pods start before the restore has finished
+  story: 105
+  seeds: 1280
+  breaks: [I1, I5]
+  edits:
+    - file: crates/core/src/plan/first_start.rs
+      find: "let restore = awaited_restore(observed)?;"
+      put: "let restore = awaited_restore(observed).filter(|it| is_new_cluster(observed, it) && !it.free_generations.is_empty())?;"
+
+- name: restore-blocks-adoption
+  rule: fs-1
+  what: an adoption waits for the restore in its manifest
+  story: 105
+  seeds: 1280
+  breaks: [L1]
+  edits:
+    - file: crates/core/src/requests/restore.rs
+      find: "restore.filter(|_| !observed.spec.adopts)"
+      put: "restore"
+
+- name: restore-stays-on-earlier-pvcs
+  rule: fs-2
+  what: a restore does not move to generations of its own
+  story: 105
+  seeds: 1280
+  breaks: [L1]
+  edits:
+    - file: crates/core/src/plan/first_start.rs
+      find: "(may_leave && !restore.free_generations.is_empty())"
+      put: "(may_leave && false)"
+
+- name: restore-reported-as-stale-record
+  rule: fs-2
+  what: ignored PVCs of an earlier cluster keep a restore in StatusBehind
+  story: 105
+  seeds: 1280
+  breaks: [L1]
+  edits:
+    - file: crates/core/src/situation/first_start.rs
+      find: "|| is_new_cluster(observed, it)"
+      put: "|| (is_new_cluster(observed, it) && false)"
+
+- name: restore-bypasses-earlier-data
+  rule: fs-2
+  what: a restore leaves PVCs behind that ignore-volumes does not name
+  story: 105
+  seeds: 1280
+  breaks: [I1, I3, I5]
+  edits:
+    - file: crates/core/src/requests/restore.rs
+      find: "&& !restore.has_unignored_data"
+      put: "&& (!restore.has_unignored_data || true)"
+
+- name: earlier-pvcs-left-without-source
+  rule: fs-2
+  what: the PVCs of an earlier cluster are left before a backup is found
+  story: 105
+  seeds: 1280
+  breaks: [I1, I3, I5]
+  edits:
+    - file: crates/core/src/plan/first_start.rs
+      find: "&& observed.first_start.has_restore_source;"
+      put: ";"
+
+- name: restored-pvc-not-awaited
+  rule: fs-3
+  what: Pods start before the plugin has handed over the restored PVC
+  story: 105
+  seeds: 1280
+  breaks: [I1, I5]
+  edits:
+    - file: crates/core/src/requests/restore.rs
+      find: "is_starting && !pvc.is_own"
+      put: "is_starting && observed.record.version == Version(0)"
+
+- name: restored-generation-not-recorded
+  rule: fs-3
+  what: the record never names the generation of the restored PVC
+  story: 105
+  seeds: 1280
+  breaks: [L1]
+  edits:
+    - file: crates/core/src/plan/first_start.rs
+      find: "is_new.then(|| Record {"
+      put: "(is_new && false).then(|| Record {"
+
+- name: served-cluster-awaits-restored-pvc
+  rule: fs-3
+  what: a cluster that has lost its status waits for its first PVC again
+  story: 105
+  seeds: 1280
+  breaks: [L1]
+  edits:
+    - file: crates/core/src/requests/restore.rs
+      find: "&& !observed.first_start.has_served).then_some"
+      put: ").then_some"
+
+- name: unsuitable-volume-kept
+  rule: fs-4
+  what: an instance stays on a volume that cannot satisfy the corrected spec
+  story: 105
+  seeds: 1280
+  breaks: [L1]
+  edits:
+    - file: crates/core/src/plan/corrections.rs
+      find: "PvcChange::Unsuitable => true,"
+      put: "PvcChange::Unsuitable => false,"
+
+- name: failing-restore-keeps-volume
+  rule: fs-4
+  what: a restore stays on the volume on which it fails
+  story: 105
+  seeds: 1280
+  breaks: [L1]
+  edits:
+    - file: crates/core/src/plan/corrections.rs
+      find: "restore.is_some_and(|it| it.is_failing)"
+      put: "restore.is_some_and(|it| it.is_failing && false)"
+
+- name: working-restore-loses-volume
+  rule: fs-4
+  what: a correction leaves the volume of a restore that works
+  story: 105
+  seeds: 1280
+  breaks: [I26]
+  edits:
+    - file: crates/core/src/plan/corrections.rs
+      find: "restore.is_some_and(|it| it.is_failing)"
+      put: "restore.is_some()"
+
+- name: initialization-not-cancelled
+  rule: fs-4
+  what: the initialization of a volume stays recorded after the instance has left it
+  story: 105
+  seeds: 1280
+  breaks: [I26]
+  edits:
+    - file: crates/core/src/plan/corrections.rs
+      find: "record.bootstrap = None;"
+      put: ""
+
+- name: old-volume-initialized
+  rule: fs-4
+  what: the bootstrap continues while a Pod on an old volume terminates
+  replicas: 1
+  story: 105
+  seeds: 3200
+  breaks: [I26]
+  edits:
+    - file: crates/core/src/plan/corrections.rs
+      find: "(is_leaving || !deletions.is_empty())"
+      put: "((is_leaving && false) || !deletions.is_empty())"
+
+- name: pod-stays-on-old-volume
+  rule: fs-4
+  what: the Pod of an instance that has left its volume is not deleted
+  story: 105
+  seeds: 1280
+  breaks: [L1]
+  edits:
+    - file: crates/core/src/plan/corrections.rs
+      find: "Some(delete_pod(ordinal, pod, cause))"
+      put: "Some(delete_pod(ordinal, pod, cause)).filter(|_| false)"

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use katazuke_core::Situation;
 
 /// Events that must occur at least once in a default run.
-pub const REQUIRED_COUNTERS: [&str; 97] = [
+pub const REQUIRED_COUNTERS: [&str; 105] = [
     "acknowledged writes",
     "writes to unblock waiting commits",
     "writes blocked by waiting commits",
@@ -67,6 +67,14 @@ pub const REQUIRED_COUNTERS: [&str; 97] = [
     "disks lost",
     "Pods force-deleted",
     "volume locked by a previous agent",
+    "first starts (Corrected)",
+    "first starts (Restored)",
+    "first starts (CorrectedRestore)",
+    "first starts (RestoredBesidePvcs)",
+    "first starts (Replaced)",
+    "first starts (Adopted)",
+    "first starts (AdoptedWithoutBackup)",
+    "first starts (StatusLost)",
     "standbys promoted",
     "standby failovers",
     "demotions (Planned)",

@@ -98,6 +98,8 @@ pub(crate) enum Event {
     PeerCluster,
     /// The primary's agent compares the instances.
     Compare,
+    /// A restore or an adoption makes progress.
+    Start,
     Fault(Fault),
     /// Another attempt at work that had to wait.
     Retry(Work),
@@ -205,6 +207,7 @@ impl Simulation {
             Event::Write(client) => self.run_client_write(client),
             Event::Read => self.run_client_read(),
             Event::Compare => _ = self.compare_instances(),
+            Event::Start => self.advance_start(),
             Event::Source => self.run_source(),
             Event::PeerCluster => self.run_peer_cluster(),
             Event::Fault(fault) => self.inject_fault(fault),

@@ -22,7 +22,8 @@
 //!   primary has exactly its transactions, with the same contents.
 //!
 //! `crate::in_use` and `crate::routing` have the availability invariants, and `crate::rows` those about rows.
-//! `crate::standby::demotion` has those about a move to another cluster.
+//! `crate::standby::demotion` has those about a move to another cluster, and `crate::origin` the
+//! one about a first start.
 
 use std::collections::BTreeMap;
 

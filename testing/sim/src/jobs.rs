@@ -20,10 +20,13 @@ impl Simulation {
         let ordinal = process.ordinal;
         let again = self.random_between(300, 1200);
         match work {
-            JobState::Initialize => {
-                let fresh = self.fresh_uuid();
-                self.install_data_dir(id, DataDir::new(fresh, gtid::GtidSet::new()));
-            }
+            JobState::Initialize => match self.initial_gtids(id) {
+                Some(gtids) => {
+                    let fresh = self.fresh_uuid();
+                    self.install_data_dir(id, DataDir::new(fresh, gtids));
+                }
+                None => self.end_job(id, Some("no space left on the volume".to_owned())),
+            },
             JobState::Clone {
                 donor,
                 run,

@@ -77,6 +77,7 @@ impl Simulation {
             return;
         }
         self.check_record(&record);
+        self.check_first_volume(&record);
         self.check_new_volumes(&record);
         self.api.record = record;
         if self.rng.u32(0..20) == 0 {

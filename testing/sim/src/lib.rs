@@ -35,6 +35,7 @@ mod mysqld;
 mod node;
 mod observe;
 mod operator;
+mod origin;
 mod provisioning;
 mod replica;
 mod routine_use;

@@ -3,7 +3,7 @@
 
 use katazuke_core::conditions;
 use katazuke_core::observed::{
-    Agent, DeferredChanges, Instance, ObservationFailure, Observed, OperatingMode,
+    AdoptionFacts, Agent, DeferredChanges, Instance, ObservationFailure, Observed, OperatingMode,
     Pod as ObservedPod, Pvc, RebuildPolicy, RetentionMark, RetentionReason, ScaleDownPolicy, Seen,
     Spec, UnusedPvc,
 };
@@ -59,12 +59,17 @@ impl Simulation {
                 on_scale_down: ScaleDownPolicy::Retain,
                 keep_old_volume_seconds: 0,
                 keep_archive_seconds: 0,
-                adopts: false,
+                adopts: self.is_adoption_requested(&record),
                 source: self.source.as_ref().map(|it| it.request).or(move_request),
                 demotion_id: demotion_id.flatten(),
                 mode: OperatingMode::Run,
             },
             deferred: DeferredChanges::default(),
+            adoption: AdoptionFacts {
+                has_foreign_data: self.has_foreign_data(&record),
+                ignored: None,
+            },
+            first_start: self.observe_first_start(&record),
             record,
             instances,
             unused_pvcs: Seen::Present(retained_pvcs),
@@ -72,8 +77,6 @@ impl Simulation {
             request: self.api.request.clone(),
             invalid_request: None,
             unknown_annotations: Vec::new(),
-            adoption: katazuke_core::observed::AdoptionFacts::default(),
-            first_start: katazuke_core::observed::FirstStart::default(),
             primary_endpoints: None,
             pinned_primary: self.operators[operator].pinned,
             is_rolling_out: self
@@ -107,10 +110,16 @@ impl Simulation {
                 problem_reason: pod.unschedulable.then(|| "Unschedulable".to_owned()),
             }),
         };
-        let pvc = if self.api.claims.contains(&(ordinal, wanted)) {
+        // Only the first start is shown a Pod's old volume. Later, that Pod is merely outdated.
+        let starting = observer
+            .pods
+            .get(&ordinal)
+            .filter(|_| record.primary.is_none());
+        let generation = starting.map_or(wanted, |pod| pod.generation);
+        let pvc = if self.api.claims.contains(&(ordinal, generation)) {
             Seen::Present(Pvc {
-                uid: format!("c{ordinal}-{wanted}"),
-                generation: wanted,
+                uid: pvc_uid(ordinal, generation),
+                generation,
                 served: true,
                 replacement: Replacement::NotNeeded,
                 // Retention marks and PVC deletion are covered by the operator's tests.
@@ -175,12 +184,16 @@ impl Simulation {
     }
 }
 
+pub(crate) fn pvc_uid(ordinal: Ordinal, generation: u32) -> String {
+    format!("c{ordinal}-{generation}")
+}
+
 /// A PVC that a scale-down retained. Replaced PVCs are not modeled, because they never return.
 fn retained_pvc(ordinal: Ordinal, generation: u32) -> UnusedPvc {
     UnusedPvc {
         ordinal,
         generation,
-        uid: format!("c{ordinal}-{generation}"),
+        uid: pvc_uid(ordinal, generation),
         retention: Some(RetentionMark {
             since: "the scale-down".to_owned(),
             age_seconds: None,

@@ -10,10 +10,13 @@ use crate::agent_config::AgentConfig;
 use crate::catalogue::Scenario;
 use crate::coverage::EventCounters;
 use crate::in_use::Profile;
+use crate::origin::Origin;
 use crate::standby::demotion::has_demotion;
 use crate::world::{ClusterConfig, Simulation};
 
 const BOOTSTRAP_TIMEOUT_MS: u64 = 60_000;
+/// Allows for a restore or an adoption, and for faults during it.
+const FIRST_START_TIMEOUT_MS: u64 = 120_000;
 const RECOVERY_TIMEOUT_MS: u64 = 300_000;
 /// Allows for a rollout of five instances that stop, start and catch up slowly.
 const IN_USE_RECOVERY_TIMEOUT_MS: u64 = 1_200_000;
@@ -171,7 +174,17 @@ fn simulate(case: &RunConfig) -> RunOutcome {
         world.add_source(seed);
     }
     let early = world.rng.u32(0..8) == 0 && case.scenario.is_none() && profile == Profile::Faults;
-    if early {
+    let origin = Origin::of(seed).filter(|_| case.scenario.is_none() && case.story.is_none());
+    if let Some(origin) = origin {
+        if origin.reuses_volumes() && !bootstrap(&mut world) {
+            let end = bootstrap_failure(&world);
+            return take_outcome(&mut world, seed, end);
+        }
+        world.create_cluster(origin);
+        // The recovery phase judges a cluster that does not become Healthy.
+        let until = world.now + FIRST_START_TIMEOUT_MS;
+        run_until_stable(&mut world, until, 1_000);
+    } else if early {
         let until = world.random_between(500, 12_000);
         run_until_stable(&mut world, until, 1_000);
     } else if !bootstrap(&mut world) {

@@ -3,6 +3,7 @@
 
 use katazuke_core::record::DurabilityLevel;
 
+use crate::origin::Origin;
 use crate::run::RunConfig;
 use crate::shrink::{Counterexample, shrink};
 use crate::standby::demotion::has_demotion;
@@ -10,6 +11,8 @@ use crate::standby::demotion::has_demotion;
 const BATCH_SIZE: u64 = 16;
 /// Skips the seeds without a demotion, and leaves the others unchanged.
 const DEMOTION_STORY: u32 = 104;
+/// The same for the seeds whose cluster simply starts empty.
+const ORIGIN_STORY: u32 = 105;
 
 /// The seeds to run and the invariants to look for.
 #[derive(Debug, Clone, Default)]
@@ -67,7 +70,9 @@ fn run_config(options: &SearchOptions, seed: u64) -> RunConfig {
     RunConfig {
         replicas: options.replicas,
         acknowledge: options.acknowledge,
-        story: options.story.filter(|it| *it != DEMOTION_STORY),
+        story: options
+            .story
+            .filter(|it| ![DEMOTION_STORY, ORIGIN_STORY].contains(it)),
         ..RunConfig::from_seed(seed)
     }
 }
@@ -83,6 +88,7 @@ fn run_batch(options: &SearchOptions, from: u64, count: u64, threads: u64) -> Ve
         let seeds = (from..from + count).filter(move |seed| seed % threads == part);
         seeds
             .filter(|seed| options.story != Some(DEMOTION_STORY) || has_demotion(*seed))
+            .filter(|seed| options.story != Some(ORIGIN_STORY) || Origin::of(*seed).is_some())
             .filter_map(|seed| {
                 let end = run_config(options, seed).run().end;
                 Some((seed, end.violated_invariant()?.to_owned()))

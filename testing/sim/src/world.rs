@@ -96,6 +96,8 @@ pub(crate) struct Simulation {
     /// The cluster to which the writes move.
     pub(crate) peer_cluster: Option<crate::standby::demotion::PeerCluster>,
     pub(crate) rows: crate::rows::RowModel,
+    /// Set unless the cluster simply starts empty.
+    pub(crate) start: Option<crate::origin::Start>,
 }
 
 impl Simulation {
@@ -142,6 +144,7 @@ impl Simulation {
             source: None,
             peer_cluster: None,
             rows: crate::rows::RowModel::default(),
+            start: None,
         };
         for operator in 0..2 {
             world.schedule(1, Event::Cache(operator));

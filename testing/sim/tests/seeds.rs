@@ -27,3 +27,22 @@ fn runs_are_deterministic() {
         assert_eq!(run(seed).hash, run_traced(seed).hash, "seed {seed}");
     }
 }
+
+#[test]
+fn restored_adopted_and_corrected_clusters_start() {
+    for (seed, origin) in [
+        (34, "Corrected"),
+        (37, "Restored"),
+        (41, "CorrectedRestore"),
+        (51, "RestoredBesidePvcs"),
+        (98, "Replaced"),
+        (101, "Adopted"),
+        (105, "AdoptedWithoutBackup"),
+        (115, "StatusLost"),
+    ] {
+        let outcome = run(seed);
+        assert_eq!(outcome.end.violated_invariant(), None, "seed {seed}");
+        let starts = outcome.tally.get(&format!("first starts ({origin})"));
+        assert_eq!(starts, 1, "seed {seed}");
+    }
+}
