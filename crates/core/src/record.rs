@@ -3,6 +3,8 @@
 
 use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
+pub use wire::comparison::{DifferenceKind, LoggedCause};
+pub use wire::demotion::Demotion;
 
 /// The number of handled requests to keep, enough to cover GitOps reverts.
 const REQUESTS_MAX: usize = 20;
@@ -240,15 +242,6 @@ pub enum MarkState {
     Cleared,
 }
 
-/// What kind of data differs. Each can give wrong results, spread by cloning and be the only copy.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum DifferenceKind {
-    /// The rows or the definition of a table.
-    Rows,
-    /// An account, a view, a stored program or a database.
-    Object,
-}
-
 /// What differs, and what shows that the primary's side is the correct one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evidence {
@@ -263,37 +256,6 @@ pub struct Evidence {
     /// The transaction at which the applier stopped; empty if a comparison found the difference.
     pub failed_gtid: GtidSet,
     pub cause: Option<LoggedCause>,
-}
-
-/// A logged statement that has another effect when it is replicated.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LoggedCause {
-    pub gtid: GtidSet,
-    pub at_seconds: u64,
-}
-
-/// The demotions of the cluster to a standby (sb-5).
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
-pub struct Demotion {
-    /// The latest handled request IDs, oldest first. A promotion must name the last.
-    pub ids: Vec<String>,
-    /// The standby has not replicated since its demotion.
-    pub awaits_peer: bool,
-    /// The instances at the last demotion. The source knows their UUIDs, but does not write under them.
-    pub servers: Vec<Uuid>,
-    /// The last demotion is being cancelled, so the peer must not take over (sb-6).
-    #[serde(default)]
-    pub is_withdrawn: bool,
-    /// The source is a MySQLCluster. It is still watched after a promotion.
-    #[serde(default)]
-    pub has_peer: bool,
-    /// The standby takes over once its source is demoted.
-    #[serde(default)]
-    pub will_promote: bool,
-    /// The source's withdrawn demotion, on which the standby never takes over (sb-6).
-    #[serde(default)]
-    pub declined: Option<String>,
 }
 
 /// The HA record, stored in `status.ha`.

@@ -1,9 +1,9 @@
 //! The protocol between the operator and agents: JSON over HTTP/2 with mutual TLS.
 //!
 //! Agents may run for months under newer operators, so changes must be additive: new fields have
-//! defaults and unknown fields are ignored. This crate is independent of `core`, so that core's
-//! types can change freely. Section numbers and rule IDs refer to docs/internals/clustering.md, and
-//! fact numbers to docs/internals/mysql-facts.md.
+//! defaults and unknown fields are ignored. `core` uses some of these types, but this crate is
+//! independent of `core`, so that core's own types can change freely. Section numbers and rule IDs
+//! refer to docs/internals/clustering.md, and fact numbers to docs/internals/mysql-facts.md.
 
 #![warn(missing_docs)]
 

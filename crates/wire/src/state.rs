@@ -331,7 +331,7 @@ pub enum RelayLogDurability {
 }
 
 /// State of the receiver thread.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ReceiverState {
     /// Connected.
     Yes,

@@ -10,10 +10,10 @@
 use katazuke_core::AgentCommand;
 use katazuke_core::autonomous::StoredTopology;
 use katazuke_core::observed::{
-    Agent, BinlogCoordinates, ClientAccess, Mysqld, ReceiverState, RelayLogDurability, Replication,
-    RollbackMethod, Server, StoredRecord, Volume, Warmup,
+    Agent, BinlogCoordinates, ClientAccess, Mysqld, Replication, RollbackMethod, Server,
+    StoredRecord, Volume,
 };
-use katazuke_core::record::{Demotion, DurabilityLevel, Epoch, Member, Ordinal, Version};
+use katazuke_core::record::{DurabilityLevel, Epoch, Member, Ordinal, Version};
 use sim::{CommandReply, ExternalCommand};
 use wire::{
     AgentState, BinlogPosition, Command, CommandOutcome, CommandRequest, RecordRevision,
@@ -112,15 +112,7 @@ fn stored_topology(
             watermark: topology.watermark.clone(),
             transition: topology.transition.clone(),
             standby: topology.standby,
-            demotion: wire::demotion::Demotion {
-                ids: topology.demotion.ids.clone(),
-                awaits_peer: topology.demotion.awaits_peer,
-                servers: topology.demotion.servers.clone(),
-                is_withdrawn: topology.demotion.is_withdrawn,
-                has_peer: topology.demotion.has_peer,
-                will_promote: topology.demotion.will_promote,
-                declined: topology.demotion.declined.clone(),
-            },
+            demotion: topology.demotion.clone(),
         },
     }))
 }
@@ -243,20 +235,12 @@ fn server(agent: &Agent, server: &Server, cluster: &str) -> wire::ServerState {
             .unlocked_accounts
             .as_ref()
             .map(|open| open.iter().map(name).collect()),
-        relay_log: match server.relay_log {
-            RelayLogDurability::Written => wire::RelayLogDurability::Written,
-            RelayLogDurability::Settling => wire::RelayLogDurability::Settling,
-            RelayLogDurability::Fsynced => wire::RelayLogDurability::Fsynced,
-        },
+        relay_log: server.relay_log,
         clients: 0,
         no_op_gtids: agent.no_op_gtids.clone(),
         app_ready: server.app_ready,
         donating: server.donating,
-        warmup: server.warmup.map(|warmup| match warmup {
-            Warmup::Pending => wire::Warmup::Pending,
-            Warmup::Running => wire::Warmup::Running,
-            Warmup::Done => wire::Warmup::Done,
-        }),
+        warmup: server.warmup,
         source: None,
         peer_check: Some(wire::demotion::PeerCheck::default()),
     }
@@ -266,11 +250,7 @@ fn replication(agent: &Agent, replication: &Replication) -> wire::ReplicationSta
     wire::ReplicationStatus {
         source: replication.source,
         host: String::new(),
-        receiver: match replication.receiver {
-            ReceiverState::Yes => wire::ReceiverState::Yes,
-            ReceiverState::Connecting => wire::ReceiverState::Connecting,
-            ReceiverState::No => wire::ReceiverState::No,
-        },
+        receiver: replication.receiver,
         applier: replication.applier,
         retrieved: replication.retrieved.clone(),
         position: position(&replication.position),
@@ -282,7 +262,7 @@ fn replication(agent: &Agent, replication: &Replication) -> wire::ReplicationSta
         blocks_readers: replication.blocks_readers,
         receiver_error: replication.receiver_error.clone().map(|error| error.text),
         applier_error: replication.applier_error.clone().map(|error| error.text),
-        row_mismatch: crate::findings::row_mismatch(&agent.findings),
+        row_mismatch: agent.findings.mismatch.clone(),
     }
 }
 
@@ -342,15 +322,7 @@ fn command_topology(request: &CommandRequest) -> StoredTopology {
         watermark: topology.watermark,
         transition: topology.transition,
         standby: topology.standby,
-        demotion: Demotion {
-            ids: topology.demotion.ids,
-            awaits_peer: topology.demotion.awaits_peer,
-            servers: topology.demotion.servers,
-            is_withdrawn: topology.demotion.is_withdrawn,
-            has_peer: topology.demotion.has_peer,
-            will_promote: topology.demotion.will_promote,
-            declined: topology.demotion.declined,
-        },
+        demotion: topology.demotion,
     }
 }
 

@@ -1,9 +1,7 @@
 //! Converts the simulator's findings about rows to wire types.
 
 use katazuke_core::observed::Findings;
-use wire::comparison::{
-    Difference, DifferenceKind, LoggedCause, Outcome, Proof, RowMismatch, State,
-};
+use wire::comparison::{Difference, Outcome, Proof, State};
 
 /// `None`, as from an older agent, until the model has compared the instances.
 pub(crate) fn comparison(findings: &Findings) -> Option<Box<State>> {
@@ -14,12 +12,9 @@ pub(crate) fn comparison(findings: &Findings) -> Option<Box<State>> {
         version: it.version.0,
         found_at_seconds: it.evidence.found_at_seconds,
         object: it.evidence.object.clone(),
-        kind: DifferenceKind::Rows,
+        kind: it.evidence.kind,
         agreeing: it.evidence.witnesses.clone(),
-        cause: it.evidence.cause.as_ref().map(|cause| LoggedCause {
-            gtid: cause.gtid.clone(),
-            at_seconds: cause.at_seconds,
-        }),
+        cause: it.evidence.cause.clone(),
     });
     Some(Box::new(State {
         last: Some(Outcome {
@@ -34,13 +29,4 @@ pub(crate) fn comparison(findings: &Findings) -> Option<Box<State>> {
         }),
         ..State::default()
     }))
-}
-
-pub(crate) fn row_mismatch(findings: &Findings) -> Option<RowMismatch> {
-    findings.mismatch.as_ref().map(|it| RowMismatch {
-        object: it.object.clone(),
-        gtid: it.gtid.clone(),
-        at_seconds: it.at_seconds,
-        is_explained: it.is_explained,
-    })
 }

@@ -83,9 +83,15 @@ pub(crate) fn parse_link(tokens: &Tokens) -> Result<Option<SourceLink>> {
     let state = match tokens.get("source") {
         None => return Ok(None),
         Some("connecting") => SourceState::Connecting,
-        Some("unreachable") => SourceState::Unreachable(detail().to_owned()),
-        Some("stopped") => SourceState::Stopped(detail().to_owned()),
-        Some("diverged") => SourceState::Diverged(parse_gtids(detail())?),
+        Some("unreachable") => SourceState::Unreachable {
+            message: detail().to_owned(),
+        },
+        Some("stopped") => SourceState::Stopped {
+            message: detail().to_owned(),
+        },
+        Some("diverged") => SourceState::Diverged {
+            gtids: parse_gtids(detail())?,
+        },
         Some("following") => SourceState::Following,
         Some("catching-up") => SourceState::CatchingUp,
         Some("caught-up") => SourceState::CaughtUp,

@@ -9,8 +9,10 @@ use super::list::Mutant;
 use testbed::host::{create_folder, project_root, read, run, write};
 
 /// The simulator, its workspace dependencies and those of core's tests.
-const CRATES: [&str; 4] = [
+const CRATES: [&str; 6] = [
     "crates/gtid",
+    "crates/syntax",
+    "crates/wire",
     "crates/core",
     "testing/scenario",
     "testing/sim",

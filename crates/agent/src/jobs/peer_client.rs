@@ -7,7 +7,6 @@ use gtid::GtidSet;
 use hyper::Method;
 use katazuke_core::{
     autonomous::{PeerReplication, PeerReport},
-    observed::ReceiverState,
     record::Version,
 };
 use rustls::pki_types::{InvalidDnsNameError, ServerName};
@@ -144,11 +143,7 @@ pub(crate) fn peer_from_wire(status: PeerStatus) -> PeerReport {
         received: status.received,
         replication: status.replication.map(|follows| PeerReplication {
             source: follows.source,
-            receiver: match follows.receiver {
-                wire::ReceiverState::Yes => ReceiverState::Yes,
-                wire::ReceiverState::Connecting => ReceiverState::Connecting,
-                wire::ReceiverState::No => ReceiverState::No,
-            },
+            receiver: follows.receiver,
             semi_sync_enabled: follows.semi_sync_enabled,
             semi_sync_active: follows.semi_sync_active,
         }),

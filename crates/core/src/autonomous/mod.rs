@@ -314,7 +314,8 @@ fn enable_writes_step(
     if mysqld.semi_sync != (topology.k > 0).then_some(topology.k) {
         return Ok(AutonomousStep::SemiSync { k: topology.k });
     }
-    if mysqld.demotion_peer.is_some_and(|it| !it.is_standby()) {
+    let is_standby = |role| matches!(role, PeerRole::Standby | PeerRole::Successor);
+    if mysqld.demotion_peer.is_some_and(|it| !is_standby(it)) {
         return Err(AutonomousBlocker::DemotionRequested);
     }
     let holds = |topology: &StoredTopology, member: &Member, peer: &PeerReport| {

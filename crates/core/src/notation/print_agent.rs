@@ -212,9 +212,9 @@ fn write_peer_check(line: &mut LineBuilder, check: Option<&PeerCheck>) {
 fn write_source_link(line: &mut LineBuilder, link: &SourceLink) {
     let (keyword, detail) = match &link.state {
         SourceState::Connecting => ("connecting", None),
-        SourceState::Unreachable(error) => ("unreachable", Some(error.clone())),
-        SourceState::Stopped(cause) => ("stopped", Some(cause.clone())),
-        SourceState::Diverged(gtids) => ("diverged", Some(format_gtids(gtids))),
+        SourceState::Unreachable { message } => ("unreachable", Some(message.clone())),
+        SourceState::Stopped { message } => ("stopped", Some(message.clone())),
+        SourceState::Diverged { gtids } => ("diverged", Some(format_gtids(gtids))),
         SourceState::Following => ("following", None),
         SourceState::CatchingUp => ("catching-up", None),
         SourceState::CaughtUp => ("caught-up", None),

@@ -1,7 +1,8 @@
 //! What an agent has found out about the rows of the instances.
 
-use gtid::{GtidSet, Uuid};
+use gtid::Uuid;
 
+use super::{BinlogFilters, RowMismatch};
 use crate::record::{Evidence, Version};
 
 /// The findings of one agent. Only the primary's comparisons are current.
@@ -15,19 +16,6 @@ pub struct Findings {
     pub mismatch: Option<RowMismatch>,
     /// Empty for an older agent, which therefore stays electable.
     pub binlog_filters: BinlogFilters,
-}
-
-/// Filters that keep an instance's rows out of its binary log.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct BinlogFilters {
-    /// The filter that mysqld reported at its last start.
-    pub active: Option<String>,
-    /// The start before that had one too.
-    pub survives_restart: bool,
-    /// A filter with which mysqld ran on this data, until a comparison finds all instances equal.
-    pub earlier: Option<String>,
-    /// The server UUID and the filter of the latest replication source.
-    pub source: Option<(Uuid, String)>,
 }
 
 /// A confirmed difference between a replica and the primary.
@@ -53,14 +41,4 @@ pub struct Proof {
     pub servers: Vec<Uuid>,
     /// The servers that may have been the primary since it began.
     pub primaries: Vec<Uuid>,
-}
-
-/// A transaction that does not fit the replica's rows.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RowMismatch {
-    pub object: String,
-    pub gtid: GtidSet,
-    pub at_seconds: u64,
-    /// It would fail even on an exact copy of the primary.
-    pub is_explained: bool,
 }

@@ -36,7 +36,7 @@ pub use desired::{
     ScaleDownPolicy, Spec, SwitchoverRequest, WaitDurations,
 };
 pub use drift::SettingDrift;
-pub use findings::{BinlogFilters, Difference, EqualServers, Findings, Proof, RowMismatch};
+pub use findings::{Difference, EqualServers, Findings, Proof};
 pub use first_start::{
     FirstPvcs, FirstStart, OutdatedPvc, PendingRestore, PvcChange, RestoredPvc, UnboundPvc,
 };
@@ -45,15 +45,15 @@ pub use parsed::{
     Job, JobKind, RejectedCommand, RejectedKind, ReplicationError, ReplicationErrorKind,
 };
 pub use role::Role;
-pub use server::{
-    BinlogCoordinates, ClientAccess, ReceiverState, RelayLogDurability, Replication, Server, Warmup,
-};
-pub use source::{
-    AcceptedRisks, Cancellation, Comparison, PeerCheck, PeerRole, PeerVerdict, SourceDemotion,
-    SourceLink, SourceRequest, SourceState, Upstream, Writers,
-};
+pub use server::{BinlogCoordinates, ClientAccess, Replication, Server};
+pub use source::{AcceptedRisks, Comparison, SourceLink, SourceRequest, Writers};
 pub use stored_record::StoredRecord;
 pub use unused_pvc::{RetentionMark, RetentionReason, UnusedPvc};
+// What the agents report in these types needs no interpretation.
+pub use wire::comparison::RowMismatch;
+pub use wire::demotion::{Cancellation, PeerCheck, PeerRole, PeerVerdict, SourceDemotion};
+pub use wire::source::{SourceState, Upstream};
+pub use wire::{BinlogFilters, ReceiverState, RelayLogDurability, Warmup};
 
 /// The result of an observation. No destructive action may be based on `Unknown`.
 #[derive(Debug, Clone, PartialEq, Eq)]

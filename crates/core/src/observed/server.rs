@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 
 use gtid::{GtidSet, Uuid};
 
-use super::{PeerCheck, ReplicationError, SettingDrift, SourceLink};
+use super::{
+    PeerCheck, ReceiverState, RelayLogDurability, ReplicationError, SettingDrift, SourceLink,
+    Warmup,
+};
 use crate::reason::PromotionBlocker;
 use crate::record::{Ordinal, Version};
 
@@ -57,14 +60,6 @@ pub struct Server {
     pub peer_check: Option<PeerCheck>,
 }
 
-/// The progress of loading the primary's working set into the buffer pool.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Warmup {
-    Pending,
-    Running,
-    Done,
-}
-
 /// The access that a server grants to clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ClientAccess {
@@ -78,17 +73,6 @@ pub enum ClientAccess {
     Opening,
 }
 
-/// The relay log durability that a server reports (section 3).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RelayLogDurability {
-    /// Received transactions are written but not fsynced.
-    Written,
-    /// New transactions are fsynced, but earlier unsynced ones are still being applied.
-    Settling,
-    /// Every received transaction is fsynced or applied.
-    Fsynced,
-}
-
 /// A binlog position.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BinlogCoordinates {
@@ -96,17 +80,6 @@ pub struct BinlogCoordinates {
     pub file: u64,
     /// The byte offset in the file.
     pub offset: u64,
-}
-
-/// The receiver thread.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum ReceiverState {
-    /// Connected to the source.
-    Yes,
-    /// Trying to connect. This does not count as stopped.
-    Connecting,
-    /// Stopped, confirmed.
-    No,
 }
 
 /// The replica status of a server.

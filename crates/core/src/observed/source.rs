@@ -1,6 +1,6 @@
 //! The external source of a standby cluster (section 18).
 
-use gtid::GtidSet;
+use super::{Cancellation, SourceDemotion, SourceState, Upstream};
 
 /// What `spec.source` requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,74 +28,6 @@ impl SourceRequest {
             Self::Follow | Self::ForcePromote => AcceptedRisks::default(),
         }
     }
-}
-
-/// What an instance of a writable cluster has found out about the cluster in `spec.source`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PeerCheck {
-    /// The demotion that was checked, or empty.
-    pub id: String,
-    pub verdict: PeerVerdict,
-    /// `None` from an agent that checks the peer only while it accepts writes.
-    pub role: Option<PeerRole>,
-}
-
-impl Default for PeerCheck {
-    fn default() -> Self {
-        Self {
-            id: String::new(),
-            verdict: PeerVerdict::Unchecked,
-            role: Some(PeerRole::Unknown),
-        }
-    }
-}
-
-/// What the peer has answered.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PeerRole {
-    Unknown,
-    Standby,
-    /// A standby that takes over once this cluster is demoted.
-    Successor,
-    Writable,
-}
-
-impl PeerRole {
-    pub fn is_standby(self) -> bool {
-        matches!(self, Self::Standby | Self::Successor)
-    }
-}
-
-/// The demotion that a standby's source announces.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SourceDemotion {
-    pub id: String,
-    pub is_withdrawn: bool,
-}
-
-/// The peer's answer to a withdrawn demotion.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Cancellation {
-    Awaited,
-    /// The peer has not taken over, and will not.
-    Confirmed,
-    /// The peer has not confirmed that in time.
-    Unconfirmed,
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum PeerVerdict {
-    #[default]
-    Unchecked,
-    /// The peer can take over, or already accepts writes.
-    Ready,
-    /// It can take over, but its comparison has not finished.
-    Comparing,
-    /// It can take over, but its comparison has skipped objects.
-    Incomplete,
-    /// The data shows that the ID has been used.
-    Handled,
-    Blocked(String),
 }
 
 /// What `spec.source.accept` lists.
@@ -150,37 +82,4 @@ pub enum Comparison {
     Incomplete(String),
     /// The last comparison found a difference.
     Different(String),
-}
-
-/// Where a source that is not the origin of writes gets them.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Upstream {
-    /// A replication channel.
-    Channel {
-        /// Its `Source_Host`.
-        host: String,
-        /// Whether its receiver and applier are both running.
-        is_running: bool,
-    },
-    /// Group Replication, whether or not the source is online in the group.
-    Group,
-}
-
-/// The state of replication from the source.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum SourceState {
-    /// Replication has not started yet.
-    Connecting,
-    /// The source cannot be queried, with the error.
-    Unreachable(String),
-    /// The source responds, but replication is not running for this reason.
-    Stopped(String),
-    /// The standby has applied these transactions, which the source has rolled back.
-    Diverged(GtidSet),
-    /// Replication is running, and the source can commit more transactions.
-    Following,
-    /// The source is read-only, but not yet confirmed to have nothing more to send.
-    CatchingUp,
-    /// The source is read-only, and the standby has committed all its transactions.
-    CaughtUp,
 }

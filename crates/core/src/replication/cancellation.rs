@@ -63,9 +63,9 @@ pub(crate) fn reason(observed: &Observed) -> Option<DemotionReason> {
         return Some(DemotionReason::Cancelling);
     };
     match link.state {
-        SourceState::Connecting | SourceState::Unreachable(_) => {}
-        SourceState::Stopped(_)
-        | SourceState::Diverged(_)
+        SourceState::Connecting | SourceState::Unreachable { .. } => {}
+        SourceState::Stopped { .. }
+        | SourceState::Diverged { .. }
         | SourceState::Following
         | SourceState::CatchingUp
         | SourceState::CaughtUp => return None,

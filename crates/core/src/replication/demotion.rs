@@ -168,7 +168,7 @@ pub fn await_peer(
         return Some(SourceState::Connecting);
     }
     let only_here = executed.subtract(peer_executed);
-    (!only_here.is_empty()).then_some(SourceState::Diverged(only_here))
+    (!only_here.is_empty()).then_some(SourceState::Diverged { gtids: only_here })
 }
 
 /// The state of an unfinished demotion, or the need for one.
@@ -189,9 +189,9 @@ pub(crate) fn reason(observed: &Observed) -> Option<DemotionReason> {
     match &link.state {
         _ if !observed.record.demotion.awaits_peer => None,
         SourceState::Connecting => Some(DemotionReason::AwaitsPeer),
-        SourceState::Diverged(gtids) => Some(DemotionReason::PeerLacks(gtids.clone())),
-        SourceState::Unreachable(_)
-        | SourceState::Stopped(_)
+        SourceState::Diverged { gtids } => Some(DemotionReason::PeerLacks(gtids.clone())),
+        SourceState::Unreachable { .. }
+        | SourceState::Stopped { .. }
         | SourceState::Following
         | SourceState::CatchingUp
         | SourceState::CaughtUp => None,

@@ -118,15 +118,17 @@ impl SourceTracker {
                 .is_some_and(|(_, since)| at >= *since + duration)
         };
         if has_lasted(&self.extra, DIVERGENCE_CONFIRMATION) {
-            return SourceState::Diverged(extra);
+            return SourceState::Diverged { gtids: extra };
         }
         if let Some(message) = obstacles {
-            return SourceState::Stopped(message);
+            return SourceState::Stopped { message };
         }
         let channel = sample.channel.as_ref();
         if !channel.is_some_and(|it| it.follows(sample.source.uuid)) {
             let error = channel.and_then(|it| it.error.clone());
-            return error.map_or(SourceState::Connecting, SourceState::Stopped);
+            return error.map_or(SourceState::Connecting, |message| SourceState::Stopped {
+                message,
+            });
         }
         let needed = sample.source.logged().subtract(&sample.heartbeats);
         let has_everything = sample.executed.contains(&needed) && extra.is_empty();
@@ -227,7 +229,7 @@ mod tests {
     fn only_transactions_that_the_source_keeps_lacking_are_a_divergence() {
         for (executed, extra) in [("a:1-6,b:1-2", "a:6"), ("a:1-5,b:1-3", "b:3")] {
             let states = classify_each_second(vec![sample(executed, "a:1-5,b:1-2", true); 4]);
-            let diverged = Diverged(set(extra));
+            let diverged = Diverged { gtids: set(extra) };
             assert_eq!(states, [CatchingUp, CatchingUp, CatchingUp, diverged]);
         }
         let mut waiting = sample("b:1-3,c:1", "b:1-2", false);

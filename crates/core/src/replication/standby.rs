@@ -130,9 +130,9 @@ pub(crate) fn awaits_source(observed: &Observed, errant: &GtidSet) -> bool {
         None => !needs_rollback_to_open(observed),
         Some(SourceState::Connecting | SourceState::Following | SourceState::CatchingUp) => true,
         Some(
-            SourceState::Unreachable(_)
-            | SourceState::Stopped(_)
-            | SourceState::Diverged(_)
+            SourceState::Unreachable { .. }
+            | SourceState::Stopped { .. }
+            | SourceState::Diverged { .. }
             | SourceState::CaughtUp,
         ) => false,
     };
@@ -169,9 +169,9 @@ pub(crate) fn degraded_reasons(observed: &Observed) -> Option<Vec<StandbyReason>
     let is_lagging = limit > 0 && link.lag_seconds > limit;
     let problem = match &link.state {
         SourceState::Connecting => Some(StandbyReason::Connecting),
-        SourceState::Unreachable(error) => Some(StandbyReason::Unreachable(error.clone())),
-        SourceState::Stopped(cause) => Some(StandbyReason::Stopped(cause.clone())),
-        SourceState::Diverged(gtids) => Some(StandbyReason::Diverged(gtids.clone())),
+        SourceState::Unreachable { message } => Some(StandbyReason::Unreachable(message.clone())),
+        SourceState::Stopped { message } => Some(StandbyReason::Stopped(message.clone())),
+        SourceState::Diverged { gtids } => Some(StandbyReason::Diverged(gtids.clone())),
         SourceState::Following | SourceState::CatchingUp | SourceState::CaughtUp => {
             is_lagging.then_some(StandbyReason::Lagging(link.lag_seconds))
         }
@@ -207,9 +207,12 @@ fn promotion_reason(observed: &Observed, link: &SourceLink) -> Option<StandbyRea
         _ if cancellation::is_declined(observed, link) => {
             StandbyReason::Demotion(DemotionReason::CancelledOnSource)
         }
-        (SourceState::Unreachable(_) | SourceState::Stopped(_) | SourceState::Diverged(_), ..) => {
-            StandbyReason::PromotionNeedsForce
-        }
+        (
+            SourceState::Unreachable { .. }
+            | SourceState::Stopped { .. }
+            | SourceState::Diverged { .. },
+            ..,
+        ) => StandbyReason::PromotionNeedsForce,
         (_, Some(upstream), _) => StandbyReason::PromotionNeedsOrigin(upstream.clone()),
         // The difference is reported with or without a promotion.
         (.., Some(Comparison::Different(_))) => return None,

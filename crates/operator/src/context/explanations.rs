@@ -260,9 +260,9 @@ impl States {
         if let Some(link) = &server.source {
             let state = match link.state {
                 SourceState::Connecting => "connecting",
-                SourceState::Unreachable(_) => "unreachable",
-                SourceState::Stopped(_) => "stopped",
-                SourceState::Diverged(_) => "diverged",
+                SourceState::Unreachable { .. } => "unreachable",
+                SourceState::Stopped { .. } => "stopped",
+                SourceState::Diverged { .. } => "diverged",
                 SourceState::Following => "following",
                 SourceState::CatchingUp => "catching-up",
                 SourceState::CaughtUp => "caught-up",

@@ -414,7 +414,7 @@ impl Simulation {
         let is_announced = tracker.is_source_frozen() && awaits_peer;
         let state = tracker.classify(&sample, None);
         peer.connection = Some((server.run, tracker));
-        if matches!(state, SourceState::Diverged(_)) {
+        if matches!(state, SourceState::Diverged { .. }) {
             // The cluster has lost transactions, so the administrator creates its standby again.
             peer.server.executed = sample.source.executed;
         }
@@ -468,7 +468,7 @@ impl Simulation {
             sample.is_source_read_only = !peer.is_writable();
             peer.channels.entry(id).or_default().classify(&sample, None)
         });
-        let is_diverged = matches!(state, SourceState::Diverged(_));
+        let is_diverged = matches!(state, SourceState::Diverged { .. });
         let is_withdrawn = peer.withdrawal(now).is_some();
         let cancellation = peer.cancellation.as_mut();
         let cancellation = cancellation.filter(|_| topology.demotion.is_withdrawn);

@@ -309,7 +309,7 @@ impl Simulation {
             return None;
         }
         let (state, upstream) = match source.connect(id, data.uuid, &data.logged, now) {
-            Err(rolled_back) => (SourceState::Diverged(rolled_back), None),
+            Err(rolled_back) => (SourceState::Diverged { gtids: rolled_back }, None),
             Ok(index) => {
                 let sender = &source.servers[index];
                 let missing = transactions(&sender.executed.subtract(&data.logged));

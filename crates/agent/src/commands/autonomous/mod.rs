@@ -230,12 +230,7 @@ fn local_mysqld(state: &AgentState, demotion: Option<&str>) -> LocalMysqld {
 fn local_server_state(server: &ServerState, demotion: Option<&str>) -> LocalServer {
     let answer = |id| {
         let check = server.peer_check.as_ref().filter(|it| it.id == id);
-        match check.and_then(|it| it.role) {
-            Some(wire::demotion::PeerRole::Standby) => PeerRole::Standby,
-            Some(wire::demotion::PeerRole::Successor) => PeerRole::Successor,
-            Some(wire::demotion::PeerRole::Writable) => PeerRole::Writable,
-            Some(wire::demotion::PeerRole::Unknown) | None => PeerRole::Unknown,
-        }
+        check.and_then(|it| it.role).unwrap_or(PeerRole::Unknown)
     };
     LocalServer {
         uuid: server.uuid,
@@ -282,15 +277,7 @@ fn topology_from_wire(seen: RecordRevision, topology: &Topology) -> Option<Store
         watermark: topology.watermark.clone(),
         transition: topology.transition.clone(),
         standby: topology.standby,
-        demotion: katazuke_core::record::Demotion {
-            ids: topology.demotion.ids.clone(),
-            awaits_peer: topology.demotion.awaits_peer,
-            servers: topology.demotion.servers.clone(),
-            is_withdrawn: topology.demotion.is_withdrawn,
-            has_peer: topology.demotion.has_peer,
-            will_promote: topology.demotion.will_promote,
-            declined: topology.demotion.declined.clone(),
-        },
+        demotion: topology.demotion.clone(),
     })
 }
 

@@ -196,7 +196,10 @@ impl SourceMonitor<'_> {
         let (assessment, lag, delay) = match self.compare(local).await {
             Ok(assessment) => (assessment, lag, SAMPLE_INTERVAL),
             Err(error) => (
-                SourceState::Unreachable(error.to_string()).into(),
+                SourceState::Unreachable {
+                    message: error.to_string(),
+                }
+                .into(),
                 None,
                 RETRY_INTERVAL,
             ),
@@ -204,7 +207,7 @@ impl SourceMonitor<'_> {
         let cannot_follow = self.rolled_back().is_some()
             || matches!(
                 assessment.state,
-                SourceState::Diverged(_) | SourceState::Stopped(_)
+                SourceState::Diverged { .. } | SourceState::Stopped { .. }
             );
         let is_superseded = cannot_follow && self.agent.published.demotion().awaits_peer;
         set_lock(&mut self.local, SUPERSEDED_LOCK, is_superseded).await;
@@ -300,7 +303,10 @@ impl SourceMonitor<'_> {
         }
         let result = if let (Some(cause), None) = (&self.obstacles, channel) {
             // The account may lack the privileges for a sample.
-            SourceState::Stopped(cause.clone()).into()
+            SourceState::Stopped {
+                message: cause.clone(),
+            }
+            .into()
         } else {
             let last_queued = local.last_queued.clone();
             // Read before the sample, which then has every transaction from before the demotion.
@@ -554,7 +560,7 @@ impl SourceMonitor<'_> {
     /// A verification takes time, during which the last state must not permit a promotion.
     fn withdraw_caught_up(&self) {
         let link = lock(&self.running.state).source.clone();
-        if link.is_some_and(|it| it.state == wire::source::SourceState::CaughtUp) {
+        if link.is_some_and(|it| it.state == SourceState::CaughtUp) {
             self.publish(SourceState::Connecting.into(), None);
         }
     }
@@ -562,17 +568,17 @@ impl SourceMonitor<'_> {
     /// A rollback of the source takes precedence, also while it is unreachable.
     fn publish(&self, assessment: Assessment, lag_seconds: Option<u64>) {
         let rolled_back = self.rolled_back().cloned();
-        let state = rolled_back.map_or(assessment.state, SourceState::Diverged);
+        let state = rolled_back.map_or(assessment.state, |gtids| SourceState::Diverged { gtids });
         let mut runtime = lock(&self.running.state);
         runtime.source_lag_seconds = lag_seconds;
         let Some(link) = &mut runtime.source else {
             return;
         };
         let new = SourceLink {
-            state: source_state::convert_state(state),
+            state: source_state::limit_message(state),
             lag_seconds: lag_seconds.map_or(0, source_state::round_lag),
             comparison: link.comparison.clone(),
-            upstream: assessment.upstream.map(source_state::convert_upstream),
+            upstream: assessment.upstream,
             writers: Some(assessment.writers),
             is_demoted: assessment.handover.is_offered,
             source_demotion: assessment.handover.demotion,

@@ -1,4 +1,4 @@
-//! Reads the state of the source for `core::replication::source_state`, and converts the result.
+//! Reads the state of the source for `core::replication::source_state`.
 
 use gtid::{GtidSet, Uuid};
 use katazuke_core::{
@@ -6,7 +6,7 @@ use katazuke_core::{
     replication::source_history::SourceGtids,
 };
 use mysql_async::Row;
-use wire::{MESSAGE_BYTES_MAX, source as reported};
+use wire::MESSAGE_BYTES_MAX;
 
 use super::source::SourceSession;
 use crate::error::CommandError;
@@ -101,31 +101,11 @@ fn is_reset(channel: &Row) -> bool {
     has_threads(channel, "No") && is_empty("Source_Log_File") && is_empty("Retrieved_Gtid_Set")
 }
 
-pub(super) fn convert_state(state: SourceState) -> reported::SourceState {
-    let shorten = |mut message: String| {
+pub(super) fn limit_message(mut state: SourceState) -> SourceState {
+    if let SourceState::Unreachable { message } | SourceState::Stopped { message } = &mut state {
         message.truncate(message.floor_char_boundary(MESSAGE_BYTES_MAX));
-        message
-    };
-    match state {
-        SourceState::Connecting => reported::SourceState::Connecting,
-        SourceState::Unreachable(error) => reported::SourceState::Unreachable {
-            message: shorten(error),
-        },
-        SourceState::Stopped(cause) => reported::SourceState::Stopped {
-            message: shorten(cause),
-        },
-        SourceState::Diverged(gtids) => reported::SourceState::Diverged { gtids },
-        SourceState::Following => reported::SourceState::Following,
-        SourceState::CatchingUp => reported::SourceState::CatchingUp,
-        SourceState::CaughtUp => reported::SourceState::CaughtUp,
     }
-}
-
-pub(super) fn convert_upstream(upstream: Upstream) -> reported::Upstream {
-    match upstream {
-        Upstream::Channel { host, is_running } => reported::Upstream::Channel { host, is_running },
-        Upstream::Group => reported::Upstream::Group,
-    }
+    state
 }
 
 /// Rounds down to 0, 10, 20, 40 and so on, because every change causes a status update.

@@ -51,13 +51,17 @@ pub(crate) fn select_target(
             .get(ordinal)
             .and_then(|it| it.pod.present());
         let leaves = observed.is_fence_requested(*ordinal) || pod.is_some_and(|pod| pod.outdated);
-        let warmup = server
-            .and_then(|server| server.warmup)
-            .filter(|_| pending.warms_target);
+        let warmup = server.and_then(|server| server.warmup);
+        let coldness = match warmup.filter(|_| pending.warms_target) {
+            Some(Warmup::Done) => 0,
+            Some(Warmup::Running) => 1,
+            Some(Warmup::Pending) => 2,
+            None => 3,
+        };
         (
             server.map(|server| server.version),
             leaves,
-            std::cmp::Reverse(warmup),
+            coldness,
             std::cmp::Reverse(binlog_advantage(observed, *ordinal)),
             applied,
         )

@@ -5,8 +5,7 @@ use api::{
 };
 use katazuke_core::Observed;
 use katazuke_core::observed::{
-    AcceptedRisks, Cancellation, Comparison, PeerCheck, PeerRole, PeerVerdict, SourceDemotion,
-    SourceLink, SourceRequest, SourceState, Upstream, Writers,
+    AcceptedRisks, Comparison, SourceLink, SourceRequest, SourceState, Writers,
 };
 use katazuke_core::replication::demotion;
 use katazuke_core::replication::standby::{is_promoting, source_link};
@@ -36,28 +35,6 @@ pub(super) fn demotion_id(cluster: &MySQLCluster) -> Option<String> {
         source.promote_after.clone()
     } else {
         source.demote.clone()
-    }
-}
-
-pub(super) fn convert_peer_check(check: wire::demotion::PeerCheck) -> PeerCheck {
-    use wire::demotion::PeerVerdict as Reported;
-    let verdict = match check.verdict {
-        Reported::Unchecked => PeerVerdict::Unchecked,
-        Reported::Ready => PeerVerdict::Ready,
-        Reported::Comparing => PeerVerdict::Comparing,
-        Reported::Incomplete => PeerVerdict::Incomplete,
-        Reported::Handled => PeerVerdict::Handled,
-        Reported::Blocked(cause) => PeerVerdict::Blocked(cause),
-    };
-    PeerCheck {
-        id: check.id,
-        verdict,
-        role: check.role.map(|role| match role {
-            wire::demotion::PeerRole::Unknown => PeerRole::Unknown,
-            wire::demotion::PeerRole::Standby => PeerRole::Standby,
-            wire::demotion::PeerRole::Successor => PeerRole::Successor,
-            wire::demotion::PeerRole::Writable => PeerRole::Writable,
-        }),
     }
 }
 
@@ -98,29 +75,13 @@ pub(super) fn ignored_source_warning(observed: &Observed) -> Option<ClusterWarni
 }
 
 pub(super) fn convert_link(link: &reported::SourceLink) -> SourceLink {
-    let state = match link.state.clone() {
-        reported::SourceState::Connecting => SourceState::Connecting,
-        reported::SourceState::Unreachable { message } => SourceState::Unreachable(message),
-        reported::SourceState::Stopped { message } => SourceState::Stopped(message),
-        reported::SourceState::Diverged { gtids } => SourceState::Diverged(gtids),
-        reported::SourceState::Following => SourceState::Following,
-        reported::SourceState::CatchingUp => SourceState::CatchingUp,
-        reported::SourceState::CaughtUp => SourceState::CaughtUp,
-    };
     SourceLink {
-        state,
+        state: link.state.clone(),
         lag_seconds: link.lag_seconds,
         is_demoted: link.is_demoted,
-        source_demotion: link.source_demotion.clone().map(|it| SourceDemotion {
-            id: it.id,
-            is_withdrawn: it.is_withdrawn,
-        }),
+        source_demotion: link.source_demotion.clone(),
         is_cluster: link.is_cluster,
-        cancellation: link.cancellation.map(|answer| match answer {
-            wire::demotion::Cancellation::Awaited => Cancellation::Awaited,
-            wire::demotion::Cancellation::Confirmed => Cancellation::Confirmed,
-            wire::demotion::Cancellation::Unconfirmed => Cancellation::Unconfirmed,
-        }),
+        cancellation: link.cancellation,
         comparison: link.comparison.clone().map(|comparison| match comparison {
             reported::Comparison::Pending { message } => Comparison::Pending(message),
             // An older agent names the skipped objects only in its message.
@@ -133,12 +94,7 @@ pub(super) fn convert_link(link: &reported::SourceLink) -> SourceLink {
             reported::Comparison::Equal { message } => Comparison::Equal(message),
             reported::Comparison::Different { message } => Comparison::Different(message),
         }),
-        upstream: link.upstream.clone().map(|upstream| match upstream {
-            reported::Upstream::Channel { host, is_running } => {
-                Upstream::Channel { host, is_running }
-            }
-            reported::Upstream::Group => Upstream::Group,
-        }),
+        upstream: link.upstream.clone(),
         writers: match link.writers.clone() {
             Some(reported::Writers::Nobody) => Writers::Nobody,
             Some(reported::Writers::Possible { message }) => Writers::Possible(message),
@@ -167,9 +123,9 @@ pub(super) fn source_status(
         None if is_open || was_promoted => SourcePhase::Promoted,
         None => SourcePhase::Promoting,
         Some(SourceState::Connecting) => SourcePhase::Connecting,
-        Some(SourceState::Unreachable(_)) => SourcePhase::Unreachable,
-        Some(SourceState::Stopped(_)) => SourcePhase::Stopped,
-        Some(SourceState::Diverged(_)) => SourcePhase::Diverged,
+        Some(SourceState::Unreachable { .. }) => SourcePhase::Unreachable,
+        Some(SourceState::Stopped { .. }) => SourcePhase::Stopped,
+        Some(SourceState::Diverged { .. }) => SourcePhase::Diverged,
         Some(SourceState::Following) => SourcePhase::Following,
         Some(SourceState::CatchingUp) => SourcePhase::CatchingUp,
         Some(SourceState::CaughtUp) => SourcePhase::CaughtUp,

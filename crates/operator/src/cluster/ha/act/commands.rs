@@ -90,15 +90,7 @@ fn build_topology(cluster: &ClusterIdentity<'_>, observed: &Observed) -> Topolog
         watermark: record.watermark.clone(),
         transition: record.transition.as_ref().map(|active| active.id.clone()),
         standby: record.standby,
-        demotion: wire::demotion::Demotion {
-            ids: record.demotion.ids.clone(),
-            awaits_peer: record.demotion.awaits_peer,
-            servers: record.demotion.servers.clone(),
-            is_withdrawn: record.demotion.is_withdrawn,
-            has_peer: record.demotion.has_peer,
-            will_promote: record.demotion.will_promote,
-            declined: record.demotion.declined.clone(),
-        },
+        demotion: record.demotion.clone(),
     }
 }
 

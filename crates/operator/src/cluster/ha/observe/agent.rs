@@ -3,9 +3,9 @@
 use gtid::GtidSet;
 use k8s_openapi::jiff::Timestamp;
 use katazuke_core::observed::{
-    Agent, BinlogCoordinates, BinlogSummary, ClientAccess, DataDirState, Job, Mysqld,
-    ReceiverState, RelayLogDurability, Replication, ReplicationError, RollbackArchive,
-    RollbackMarker, RollbackMethod, Server, SettingDrift, Volume, Warmup,
+    Agent, BinlogCoordinates, BinlogSummary, ClientAccess, DataDirState, Job, Mysqld, Replication,
+    ReplicationError, RollbackArchive, RollbackMarker, RollbackMethod, Server, SettingDrift,
+    Volume,
 };
 use katazuke_core::storage::disk_space::DiskSpace;
 use katazuke_core::storage::fsync_latency::FsyncLatency;
@@ -177,11 +177,7 @@ fn convert_server(cluster: &str, server: &wire::ServerState) -> Server {
             (false, true) => ClientAccess::Opening,
         },
         semi_sync: server.semi_sync.enabled.then_some(server.semi_sync.k),
-        relay_log: match server.relay_log {
-            wire::RelayLogDurability::Written => RelayLogDurability::Written,
-            wire::RelayLogDurability::Settling => RelayLogDurability::Settling,
-            wire::RelayLogDurability::Fsynced => RelayLogDurability::Fsynced,
-        },
+        relay_log: server.relay_log,
         has_waiting_commits: server.semi_sync.waiting > 0,
         stalled: server.semi_sync.stalled,
         replication: server.replication.as_ref().map(convert_replication),
@@ -199,13 +195,9 @@ fn convert_server(cluster: &str, server: &wire::ServerState) -> Server {
         external_replica_accounts: server.external_replica_accounts.clone(),
         app_ready: server.app_ready,
         donating: server.donating,
-        warmup: server.warmup.map(|warmup| match warmup {
-            wire::Warmup::Pending => Warmup::Pending,
-            wire::Warmup::Running => Warmup::Running,
-            wire::Warmup::Done => Warmup::Done,
-        }),
+        warmup: server.warmup,
         source: server.source.as_ref().map(standby::convert_link),
-        peer_check: server.peer_check.clone().map(standby::convert_peer_check),
+        peer_check: server.peer_check.clone(),
         unlocked_accounts: server.unlocked_peers.as_ref().map(|open| {
             // Ignore names outside this cluster. Names from an older volume generation still count,
             // because a server running on that volume could acknowledge.
@@ -219,11 +211,7 @@ fn convert_server(cluster: &str, server: &wire::ServerState) -> Server {
 fn convert_replication(replication: &wire::ReplicationStatus) -> Replication {
     Replication {
         source: replication.source,
-        receiver: match replication.receiver {
-            wire::ReceiverState::Yes => ReceiverState::Yes,
-            wire::ReceiverState::Connecting => ReceiverState::Connecting,
-            wire::ReceiverState::No => ReceiverState::No,
-        },
+        receiver: replication.receiver,
         applier: replication.applier,
         retrieved: replication.retrieved.clone(),
         position: convert_binlog_position(&replication.position),

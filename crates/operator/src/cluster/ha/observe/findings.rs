@@ -2,10 +2,8 @@
 
 use gtid::GtidSet;
 use katazuke_core::Version;
-use katazuke_core::observed::{
-    BinlogFilters, Difference, EqualServers, Findings, Proof, RowMismatch,
-};
-use katazuke_core::record::{DifferenceKind, Evidence, LoggedCause};
+use katazuke_core::observed::{Difference, EqualServers, Findings, Proof, RowMismatch};
+use katazuke_core::record::Evidence;
 
 pub(super) fn convert_findings(state: &wire::AgentState) -> Findings {
     let comparison = state.comparison.as_deref();
@@ -24,20 +22,7 @@ pub(super) fn convert_findings(state: &wire::AgentState) -> Findings {
             primaries: it.primaries.iter().copied().collect(),
         }),
         mismatch: convert_mismatch(&state.mysqld),
-        binlog_filters: state
-            .binlog_filters
-            .as_deref()
-            .map(convert_filters)
-            .unwrap_or_default(),
-    }
-}
-
-fn convert_filters(filters: &wire::BinlogFilters) -> BinlogFilters {
-    BinlogFilters {
-        active: filters.active.clone(),
-        survives_restart: filters.survives_restart,
-        earlier: filters.earlier.clone(),
-        source: filters.source.clone(),
+        binlog_filters: state.binlog_filters.as_deref().cloned().unwrap_or_default(),
     }
 }
 
@@ -47,18 +32,12 @@ fn convert_difference(difference: &wire::comparison::Difference) -> Difference {
         version: Version(difference.version),
         evidence: Evidence {
             object: difference.object.clone(),
-            kind: match difference.kind {
-                wire::comparison::DifferenceKind::Rows => DifferenceKind::Rows,
-                wire::comparison::DifferenceKind::Object => DifferenceKind::Object,
-            },
+            kind: difference.kind,
             found_at_seconds: difference.found_at_seconds,
             primary: difference.primary,
             witnesses: difference.agreeing.clone(),
             failed_gtid: GtidSet::new(),
-            cause: difference.cause.as_ref().map(|cause| LoggedCause {
-                gtid: cause.gtid.clone(),
-                at_seconds: cause.at_seconds,
-            }),
+            cause: difference.cause.clone(),
         },
     }
 }
@@ -67,11 +46,5 @@ fn convert_mismatch(mysqld: &wire::MysqldState) -> Option<RowMismatch> {
     let wire::MysqldState::Running { server } = mysqld else {
         return None;
     };
-    let mismatch = server.replication.as_ref()?.row_mismatch.as_ref()?;
-    Some(RowMismatch {
-        object: mismatch.object.clone(),
-        gtid: mismatch.gtid.clone(),
-        at_seconds: mismatch.at_seconds,
-        is_explained: mismatch.is_explained,
-    })
+    server.replication.as_ref()?.row_mismatch.clone()
 }

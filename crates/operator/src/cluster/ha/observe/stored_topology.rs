@@ -4,7 +4,7 @@
 
 use katazuke_core::autonomous::StoredTopology;
 use katazuke_core::observed::StoredRecord;
-use katazuke_core::record::{Demotion, Member};
+use katazuke_core::record::Member;
 use katazuke_core::{Epoch, Version};
 
 use crate::model::ordinal::parse_ordinal;
@@ -67,14 +67,6 @@ fn convert_topology(
         watermark: watermark.clone(),
         transition: transition.clone(),
         standby: *standby,
-        demotion: Demotion {
-            ids: demotion.ids.clone(),
-            awaits_peer: demotion.awaits_peer,
-            servers: demotion.servers.clone(),
-            is_withdrawn: demotion.is_withdrawn,
-            has_peer: demotion.has_peer,
-            will_promote: demotion.will_promote,
-            declined: demotion.declined.clone(),
-        },
+        demotion: demotion.clone(),
     })
 }

@@ -166,7 +166,9 @@ fn has_fault(observed: &Observed, idle: Duration) -> bool {
     let has_source_failed = source_link(observed).is_some_and(|link| {
         matches!(
             link.state,
-            SourceState::Unreachable(_) | SourceState::Stopped(_) | SourceState::Diverged(_)
+            SourceState::Unreachable { .. }
+                | SourceState::Stopped { .. }
+                | SourceState::Diverged { .. }
         )
     });
     has_source_failed
