@@ -1,6 +1,6 @@
 //! The JSON of `katazuke explain` and the kubectl plugin's reading of its text must agree.
 
-#[path = "../../kubectl-katazuke/src/explain/text_fallback.rs"]
+#[path = "../../kubectl-katazuke/src/shared/explanation/text_fallback.rs"]
 mod text_fallback;
 
 use std::collections::BTreeSet;

@@ -77,6 +77,32 @@ const OPERATOR: &[&str] = &[
     "watches",
     "run",
 ];
+const PLUGIN_SHARED: &[&str] = &[
+    "exit",
+    "error",
+    "text",
+    "backend",
+    "connection",
+    "objects",
+    "kubernetes",
+    "invocation",
+    "output",
+    "cluster",
+    "standby",
+    "backups",
+    "events",
+    "game_day_rbac",
+    "log_line",
+    "result_set",
+    "mysqld",
+    "operator",
+    "explanation",
+    "archiver",
+    "job",
+    "progress",
+    "restore_name",
+    "fleet",
+];
 
 /// The names that `source`, a file `depth` modules below the crate root, takes from that root.
 fn root_imports(source: &str, depth: usize) -> Vec<String> {
@@ -171,6 +197,36 @@ fn backup_imports_point_downward() {
 #[test]
 fn operator_imports_point_downward() {
     assert_eq!(upward_imports("operator", OPERATOR), [""; 0]);
+}
+
+/// A command imports only from itself and `shared`. A shared module imports only those before it.
+#[test]
+fn plugin_imports_point_downward() {
+    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../kubectl-katazuke/src");
+    let mut violations = Vec::new();
+    for (layer, order) in [("shared", PLUGIN_SHARED), ("commands", &[])] {
+        for file in rust_files(src.join(layer)) {
+            let relative = file
+                .strip_prefix(src.join(layer))
+                .unwrap()
+                .with_extension("");
+            let modules: Vec<_> = relative.iter().filter(|part| *part != "mod").collect();
+            let Some(own) = modules.first() else { continue };
+            let mut allowed = match order.iter().position(|name| name == own) {
+                Some(position) => order[..position].to_vec(),
+                None => vec!["shared"],
+            };
+            allowed.extend(own.to_str());
+            let source = std::fs::read_to_string(&file).unwrap();
+            let source = source.replace(&format!("crate::{layer}::"), "crate::");
+            for name in root_imports(&source, modules.len()) {
+                if !allowed.contains(&name.as_str()) {
+                    violations.push(format!("{layer}/{} imports {name}", relative.display()));
+                }
+            }
+        }
+    }
+    assert_eq!(violations, [""; 0]);
 }
 
 #[test]

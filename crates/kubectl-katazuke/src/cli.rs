@@ -1,44 +1,33 @@
-//! Command-line definition. Flag names follow kubectl's where an equivalent exists.
+//! The command line and its dispatch. Flag names follow kubectl's where an equivalent exists.
 
-use std::path::PathBuf;
-
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
-
 use manifests::OPERATOR_NAMESPACE;
+use tokio::io::AsyncWrite;
 
-use crate::logs::parse_duration;
+use crate::commands::fence::FenceState::{Fenced, Unfenced};
+use crate::commands::pause::PauseState::{Active, Paused};
+use crate::commands::{
+    adopt, backup, compare, credential, dashboard, delete, explain, fence, game_day, import, logs,
+    maintenance, move_writes, mysql, pause, promote, rebuild, recover, report, restart, restore,
+    rolled_back, status, switchover, timeline, top, topology,
+};
+use crate::shared::backend::Backend;
+use crate::shared::error::PluginError;
+use crate::shared::exit::ExitStatus;
+use crate::shared::fleet::Scope;
+use crate::shared::invocation::{GlobalOptions, Invocation};
+use crate::shared::output::write_and_flush;
 
 /// Inspect and operate MySQL clusters managed by Katazuke
 #[derive(Debug, Parser)]
 #[command(name = "kubectl-katazuke", bin_name = "kubectl katazuke", version)]
 pub struct Cli {
-    /// The kubeconfig file to use instead of $KUBECONFIG or ~/.kube/config
-    #[arg(long, global = true)]
-    pub kubeconfig: Option<PathBuf>,
-    /// The kubeconfig context to use
-    #[arg(long, global = true)]
-    pub context: Option<String>,
-    /// Namespace of the cluster (default: the context's namespace, or all for dashboard)
-    #[arg(long, short, global = true)]
-    pub namespace: Option<String>,
-    /// Output format
-    #[arg(long, short, global = true, value_enum, default_value_t = OutputFormat::Text)]
-    pub output: OutputFormat,
+    #[command(flatten)]
+    pub options: GlobalOptions,
     /// The subcommand to run
     #[command(subcommand)]
     pub command: Command,
-}
-
-/// Output format.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum OutputFormat {
-    /// Human-readable text
-    Text,
-    /// Machine-readable JSON
-    Json,
-    /// Text, with the MySQL and agent versions in a list of clusters
-    Wide,
 }
 
 /// Top-level subcommands.
@@ -63,13 +52,13 @@ pub enum Command {
     },
     /// List, show or delete rolled-back transactions saved on the instances' volumes
     #[command(subcommand, name = "rolled-back", visible_alias = "tail")]
-    RolledBack(RolledBackCommand),
+    RolledBack(rolled_back::RolledBackCommand),
     /// Request a planned change of primary
-    Switchover(crate::switchover::SwitchoverArgs),
+    Switchover(switchover::SwitchoverArgs),
     /// Show the busiest statements, lock waits, oldest transactions and replication lag
-    Top(crate::top::TopArgs),
+    Top(top::TopArgs),
     /// Serve a read-only page about all clusters on this machine
-    Dashboard(crate::dashboard::DashboardArgs),
+    Dashboard(dashboard::DashboardArgs),
     /// Show the operator's latest observation, diagnosis and next action for a cluster
     Explain {
         /// Name of the MySQLCluster
@@ -92,18 +81,18 @@ pub enum Command {
         cluster: String,
     },
     /// Print operator and instance logs, merged by timestamp
-    Logs(LogsArgs),
+    Logs(logs::LogsArgs),
     /// Run the MySQL client on an instance, by default as the application user
-    Mysql(MysqlArgs),
+    Mysql(mysql::MysqlArgs),
     /// Check a mysqldump file for obstacles, then load it into the primary
-    Import(ImportArgs),
+    Import(import::ImportArgs),
     /// Print the application's connection details, including its password
     Credential {
         /// Name of the MySQLCluster
         cluster: String,
         /// Credential format (default: a table)
         #[arg(long, value_enum)]
-        format: Option<CredentialFormat>,
+        format: Option<credential::CredentialFormat>,
     },
     /// Collect a support bundle, with secrets redacted
     Report {
@@ -148,13 +137,13 @@ pub enum Command {
     },
     /// Control work that waits for the maintenance window
     #[command(subcommand)]
-    Maintenance(crate::maintenance::MaintenanceCommand),
+    Maintenance(maintenance::MaintenanceCommand),
     /// Compare the contents of a cluster's instances, or those of a standby and its source
-    Compare(crate::compare::CompareArgs),
+    Compare(compare::CompareArgs),
     /// End a standby's replication from spec.source and enable writes
-    Promote(crate::promote::PromoteArgs),
+    Promote(promote::PromoteArgs),
     /// Move the writes to a cluster's standby, and make the cluster a standby without a copy
-    Move(crate::move_writes::MoveArgs),
+    Move(move_writes::MoveArgs),
     /// Pause reconciliation of a cluster, including automatic failover
     Pause {
         /// Name of the MySQLCluster
@@ -166,7 +155,7 @@ pub enum Command {
         cluster: String,
     },
     /// Start a restored or recreated cluster on the PVCs of its predecessor
-    Adopt(crate::adopt::AdoptArgs),
+    Adopt(adopt::AdoptArgs),
     /// Delete a cluster. If spec.deletion.policy is Delete, this permanently deletes its data
     Delete {
         /// Name of the MySQLCluster
@@ -180,14 +169,14 @@ pub enum Command {
     },
     /// Take and list backups, and search the archived binary logs
     #[command(subcommand)]
-    Backup(BackupCommand),
+    Backup(backup::BackupCommand),
     /// Create a new cluster from another cluster's backups, or take a cluster back in time
-    Restore(RestoreArgs),
+    Restore(restore::RestoreArgs),
     /// Recover the rows that a bad statement deleted, changed or dropped
-    Recover(crate::recover::RecoverArgs),
+    Recover(recover::RecoverArgs),
     /// Run game days (fault injection exercises) and view their results
     #[command(subcommand, name = "gameday")]
-    GameDay(GameDayCommand),
+    GameDay(game_day::GameDayCommand),
     /// Print a shell completion script
     Completion {
         /// Shell to generate the script for
@@ -195,259 +184,124 @@ pub enum Command {
     },
 }
 
-/// Arguments of `logs`.
-#[derive(Debug, Args)]
-pub struct LogsArgs {
-    /// Name of the MySQLCluster
-    pub cluster: String,
-    /// Only show logs of this instance
-    #[arg(long)]
-    pub instance: Option<String>,
-    /// Only show operator logs
-    #[arg(long)]
-    pub operator: bool,
-    /// Only show logs newer than a duration, such as 90s, 30m, 2h or 1d
-    #[arg(long, value_parser = parse_duration)]
-    pub since: Option<i64>,
-    /// Show logs of the instances' previous containers
-    #[arg(long)]
-    pub previous: bool,
-    /// Namespace of the operator
-    #[arg(long, default_value = OPERATOR_NAMESPACE)]
-    pub operator_namespace: String,
+pub async fn run(
+    command: &Command,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    out: &mut (dyn AsyncWrite + Unpin),
+) -> Result<ExitStatus, PluginError> {
+    match command {
+        Command::Status {
+            cluster: Some(cluster),
+            watch: false,
+            operator_namespace,
+            check,
+            ..
+        } => {
+            status::run(
+                invocation,
+                backend,
+                out,
+                cluster,
+                operator_namespace,
+                *check,
+            )
+            .await
+        }
+        Command::Status {
+            cluster,
+            all_namespaces,
+            watch,
+            operator_namespace,
+            check,
+        } => {
+            let scope = Scope {
+                namespace: (!all_namespaces).then(|| invocation.namespace.clone()),
+                name: cluster.clone(),
+                operator_namespace: operator_namespace.clone(),
+            };
+            if *watch {
+                Box::pin(status::list::watch(invocation, backend, out, &scope)).await
+            } else {
+                Box::pin(status::list::run(invocation, backend, out, &scope, *check)).await
+            }
+        }
+        Command::Dashboard(args) => Box::pin(dashboard::run(invocation, backend, out, args)).await,
+        Command::RolledBack(args) => rolled_back::run(invocation, backend, out, args).await,
+        Command::Switchover(args) => switchover::run(invocation, backend, out, args).await,
+        Command::Explain {
+            cluster,
+            operator_namespace,
+        } => explain::run(invocation, backend, out, cluster, operator_namespace).await,
+        Command::Topology {
+            cluster,
+            operator_namespace,
+        } => topology::run(invocation, backend, out, cluster, operator_namespace).await,
+        Command::Top(args) => top::run(invocation, backend, out, args).await,
+        Command::Logs(args) => logs::run(invocation, backend, out, args).await,
+        Command::Mysql(args) => mysql::run(invocation, backend, out, args).await,
+        Command::Import(args) => import::run(invocation, backend, out, args).await,
+        Command::Credential { cluster, format } => {
+            credential::run(invocation, backend, out, cluster, *format).await
+        }
+        Command::Report {
+            cluster,
+            to,
+            operator_namespace,
+        } => {
+            report::run(
+                invocation,
+                backend,
+                out,
+                cluster,
+                to.as_deref(),
+                operator_namespace,
+            )
+            .await
+        }
+        Command::Timeline { cluster } => timeline::run(invocation, backend, out, cluster).await,
+        Command::Rebuild {
+            cluster,
+            instance,
+            yes,
+        } => rebuild::run(invocation, backend, out, cluster, instance, *yes).await,
+        Command::Fence { cluster, instance } => {
+            fence::run(invocation, backend, out, cluster, instance, Fenced).await
+        }
+        Command::Unfence { cluster, instance } => {
+            fence::run(invocation, backend, out, cluster, instance, Unfenced).await
+        }
+        Command::Compare(args) => compare::run(invocation, backend, out, args).await,
+        Command::Promote(args) => Box::pin(promote::run(invocation, backend, out, args)).await,
+        Command::Move(args) => Box::pin(move_writes::run(invocation, backend, out, args)).await,
+        Command::Restart { cluster } => restart::run(invocation, backend, out, cluster).await,
+        Command::Maintenance(args) => maintenance::run(invocation, backend, out, args).await,
+        Command::Pause { cluster } => pause::run(invocation, backend, out, cluster, Paused).await,
+        Command::Resume { cluster } => pause::run(invocation, backend, out, cluster, Active).await,
+        Command::Delete {
+            cluster,
+            dry_run,
+            yes,
+        } => {
+            let desired = delete::DeleteMode::from_flags(*dry_run, *yes);
+            delete::run(invocation, backend, out, cluster, desired).await
+        }
+        Command::Adopt(args) => adopt::run(invocation, backend, out, args).await,
+        Command::Backup(args) => backup::run(invocation, backend, out, args).await,
+        Command::Recover(args) => Box::pin(recover::run(invocation, backend, out, args)).await,
+        Command::Restore(args) => restore::run(invocation, backend, out, args).await,
+        Command::GameDay(args) => game_day::run(invocation, backend, out, args).await,
+        Command::Completion { shell } => print_completion(*shell, out).await,
+    }
 }
 
-/// Arguments of `mysql`.
-#[derive(Debug, Args)]
-pub struct MysqlArgs {
-    /// Name of the MySQLCluster
-    pub cluster: String,
-    /// SQL statements to run (default: read standard input or start an interactive session)
-    #[arg(long, short)]
-    pub execute: Option<String>,
-    /// Connect to a replica instead of the primary
-    #[arg(long, conflicts_with = "instance")]
-    pub replica: bool,
-    /// Connect to this instance instead of the primary
-    #[arg(long)]
-    pub instance: Option<String>,
-    /// Connect as the administrator, who can delete any data and make a replica writable
-    #[arg(long)]
-    pub admin: bool,
-    /// Connect with an account that can read all databases and change none
-    #[arg(long, conflicts_with = "admin")]
-    pub read_only: bool,
-    /// Arguments for the MySQL client; they appear in the API server's audit log
-    #[arg(last = true)]
-    pub arguments: Vec<String>,
-}
-
-/// Output formats of `credential`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum CredentialFormat {
-    /// Shell variable assignments
-    Env,
-    /// A connection URI
-    Uri,
-    /// A MySQL option file
-    #[value(name = "my.cnf")]
-    MyCnf,
-    /// The CA certificates for verifying the server
-    Ca,
-}
-
-/// Subcommands of `rolled-back`.
-#[derive(Debug, Subcommand)]
-pub enum RolledBackCommand {
-    /// List the newest archives of rolled-back transactions, or all archives of one instance
-    List {
-        /// Name of the MySQLCluster
-        cluster: String,
-        /// List all archives of this instance (requires exec in its Pod)
-        instance: Option<String>,
-    },
-    /// Print an archive's statements and rows, or the raw log file
-    Show {
-        /// The archive to show
-        #[command(flatten)]
-        selector: ArchiveSelector,
-        /// Print the raw log file, for a local mysqlbinlog
-        #[arg(long)]
-        raw: bool,
-        /// File to print, if the archive has several
-        #[arg(long, requires = "raw")]
-        file: Option<String>,
-    },
-    /// Permanently delete an archive, which is the only copy of its transactions
-    Drop {
-        /// The archive to delete
-        #[command(flatten)]
-        selector: ArchiveSelector,
-        /// Confirm the deletion; without this flag, only print a preview
-        #[arg(long)]
-        yes: bool,
-    },
-}
-
-/// Subcommands of `backup`.
-#[derive(Debug, Subcommand)]
-pub enum BackupCommand {
-    /// Take a backup now and wait for it. Exits with code 1 if it or its verification fails
-    Create(BackupCreateArgs),
-    /// List the newest backups, unfinished and failed MySQLBackups, and the restorable window
-    List {
-        /// Name of the MySQLCluster
-        cluster: String,
-    },
-    /// Find transactions in the archived binary logs, and print the commands that undo them
-    Search(BackupSearchArgs),
-    /// List what deleted and replaced clusters have left in a store
-    ListFormer(crate::backup::ListFormerArgs),
-    /// Permanently delete the backups and binary logs of a former cluster
-    DeleteFormer(crate::backup::DeleteFormerArgs),
-}
-
-/// Arguments of `backup search`.
-#[derive(Debug, Args)]
-pub struct BackupSearchArgs {
-    /// Name of the MySQLCluster, or NAME/UID of a former cluster
-    pub cluster: String,
-    #[command(flatten)]
-    pub store: crate::backup::StoreArgs,
-    #[command(flatten)]
-    pub filter: recovery::search::Filter,
-}
-
-/// Arguments of `backup create`.
-#[derive(Debug, Args)]
-pub struct BackupCreateArgs {
-    /// Name of the MySQLCluster
-    pub cluster: String,
-    /// Name of the MySQLBackup (default: the cluster's name and a random suffix)
-    #[arg(long)]
-    pub name: Option<String>,
-    /// Exit once the MySQLBackup is created
-    #[arg(long)]
-    pub no_wait: bool,
-}
-
-/// Arguments of `restore`.
-#[derive(Debug, Args)]
-#[expect(clippy::struct_excessive_bools, reason = "command-line flags")]
-pub struct RestoreArgs {
-    /// Name of the new MySQLCluster, or with --replace of the existing one
-    #[arg(value_name = "NAME")]
-    pub name: String,
-    /// MySQLCluster whose spec and backups are used; append /UID for the backups of an earlier cluster with its name
-    #[arg(
-        long,
-        value_name = "CLUSTER[/UID]",
-        required_unless_present = "replace"
-    )]
-    pub from: Option<String>,
-    /// Replace the data of the existing cluster, which serves until the restore has succeeded and you confirm
-    #[arg(long, conflicts_with_all = ["databases", "image", "replicas", "without_backups", "dry_run"])]
-    pub replace: bool,
-    /// With --replace: go back to the PVCs of the replaced cluster with this UID
-    #[arg(long, value_name = "UID", requires = "replace", conflicts_with_all = ["from", "time", "before_gtid", "backup", "accept_inexact"])]
-    pub volumes_of: Option<String>,
-    /// With --replace: do not ask for confirmation
-    #[arg(long, requires = "replace")]
-    pub yes: bool,
-    /// Restore up to this time, with Z, UTC or an offset, such as 2026-12-24T10:15:00+01:00 (default: the latest)
-    #[arg(long, conflicts_with = "before_gtid")]
-    pub time: Option<String>,
-    /// Restore the transactions before this GTID
-    #[arg(long, value_name = "GTID")]
-    pub before_gtid: Option<String>,
-    /// Backup ID or MySQLBackup name; without --time or --before-gtid, restore exactly this backup
-    #[arg(long)]
-    pub backup: Option<String>,
-    /// Keep only this database; can be repeated (default: all)
-    #[arg(long = "database", value_name = "DATABASE")]
-    pub databases: Vec<String>,
-    /// MySQL image, of the backup's release series (default: that of the source or of the backup)
-    #[arg(long, value_parser = clap::builder::NonEmptyStringValueParser::new())]
-    pub image: Option<String>,
-    /// Number of instances (default: that of the source)
-    #[arg(long, value_parser = clap::value_parser!(i32).range(1..=9))]
-    pub replicas: Option<i32>,
-    /// Restore even if rows may be wrong, because the instances differed at that time
-    #[arg(long)]
-    pub accept_inexact: bool,
-    /// Do not back up the new cluster, for example if it is temporary
-    #[arg(long)]
-    pub without_backups: bool,
-    /// Only print the manifest
-    #[arg(long)]
-    pub dry_run: bool,
-    /// Exit once the MySQLCluster is created
-    #[arg(long)]
-    pub no_wait: bool,
-}
-
-/// Subcommands of `gameday`.
-#[derive(Debug, Subcommand)]
-pub enum GameDayCommand {
-    /// Run a GameDay now, regardless of its schedule. This injects real faults into the cluster
-    Run {
-        /// Name of the GameDay
-        game_day: String,
-        /// Run only this drill
-        #[arg(long)]
-        drill: Option<String>,
-        /// Random seed for choosing replicas; reuse a run's seed to target the same ones
-        #[arg(long, allow_negative_numbers = true)]
-        seed: Option<i64>,
-    },
-    /// Stop active runs, revert their faults and keep their reports
-    Stop {
-        /// Name of a GameDayRun or GameDay (default: all runs in the namespace)
-        name: Option<String>,
-    },
-    /// Print the results of a run as Markdown
-    Report {
-        /// Name of a GameDayRun, or of a GameDay to select its latest run
-        name: String,
-        /// Write a self-contained HTML report with plots to this file instead
-        #[arg(long, value_name = "FILE")]
-        html: Option<String>,
-    },
-    /// Print the RBAC objects that allow game days on a cluster, for kubectl apply
-    Allow {
-        /// Name of the MySQLCluster
-        cluster: String,
-        /// Namespace of the operator and the game day controller
-        #[arg(long, default_value = OPERATOR_NAMESPACE)]
-        operator_namespace: String,
-    },
-}
-
-/// Selects one archive of rolled-back transactions.
-#[derive(Debug, Args)]
-pub struct ArchiveSelector {
-    /// Name of the MySQLCluster
-    pub cluster: String,
-    /// Name of the instance; optional if the cluster has only one archive
-    pub instance: Option<String>,
-    /// Archive ID, as shown by rolled-back list
-    pub id: Option<String>,
-}
-
-/// Arguments of `import`.
-#[derive(Debug, Args)]
-pub struct ImportArgs {
-    /// Name of the MySQLCluster
-    pub cluster: String,
-    /// Output of mysqldump, mariadb-dump, phpMyAdmin or a similar tool, plain or gzipped
-    pub file: String,
-    /// Destination for a dump without USE statements (default: the application's database)
-    #[arg(long)]
-    pub database: Option<String>,
-    /// Only list the changes and obstacles
-    #[arg(long)]
-    pub dry_run: bool,
-    /// Replace the existing tables that the dump drops or creates, which permanently deletes their data
-    #[arg(long)]
-    pub yes: bool,
+pub(crate) async fn print_completion(
+    shell: Shell,
+    out: &mut (dyn AsyncWrite + Unpin),
+) -> Result<ExitStatus, PluginError> {
+    let mut script = Vec::new();
+    let mut command = Cli::command();
+    clap_complete::generate(shell, &mut command, "kubectl-katazuke", &mut script);
+    write_and_flush(out, &script).await?;
+    Ok(ExitStatus::Success)
 }

@@ -7,59 +7,24 @@
 //! Formatting is pure ([`text`]) and I/O goes through the `Backend` trait, which lets the
 //! transcripts in docs/reference/kubectl-plugin.md run as tests.
 
-mod adopt;
-pub mod backend;
-mod backup;
 pub mod cli;
-mod command;
-mod compare;
-mod credential;
-mod dashboard;
-mod delete;
-mod demotion;
-mod error;
-pub mod exit;
-mod explain;
-mod fence;
-mod fleet;
-mod game_day;
-mod import;
-mod instance;
-mod job;
-mod kubernetes;
-mod logs;
-mod maintenance;
-mod move_writes;
-mod mysql;
-mod objects;
-mod operator_namespace;
-mod pause;
-mod progress;
-mod promote;
-mod rebuild;
-mod recover;
-mod report;
-mod restart;
-mod restore;
-mod rolled_back;
-mod status;
-mod switchover;
-pub mod text;
-mod timeline;
-mod top;
-mod topology;
-mod trust;
+mod commands;
+mod shared;
 
 use std::io::IsTerminal;
 use std::process::ExitCode;
 
 use clap::Parser;
 
-pub use command::{Invocation, run};
-pub use error::PluginError;
+pub use cli::run;
+pub use shared::error::PluginError;
+pub use shared::invocation::Invocation;
+pub use shared::{backend, exit, text};
 
 use cli::Cli;
 use exit::ExitStatus;
+use shared::connection::connect;
+use shared::kubernetes::KubernetesBackend;
 
 pub fn main() -> ExitCode {
     // kube needs a process-wide crypto provider. An error means that it is already installed.
@@ -94,17 +59,18 @@ pub fn main() -> ExitCode {
 async fn connect_and_run(cli: &Cli) -> Result<ExitStatus, PluginError> {
     let mut stdout = tokio::io::stdout();
     if let cli::Command::Completion { shell } = cli.command {
-        return command::print_completion(shell, &mut stdout).await;
+        return cli::print_completion(shell, &mut stdout).await;
     }
-    let (backend, namespace) =
-        kubernetes::connect(cli.kubeconfig.as_deref(), cli.context.as_deref())?;
-    let invocation = command::Invocation {
-        cli,
-        namespace: cli.namespace.clone().unwrap_or(namespace),
+    let options = &cli.options;
+    let (client, namespace) = connect(options.kubeconfig.as_deref(), options.context.as_deref())?;
+    let invocation = Invocation {
+        options,
+        namespace: options.namespace.clone().unwrap_or(namespace),
         color: text::ColorMode::detect(
             std::io::stdout().is_terminal(),
             std::env::var_os("NO_COLOR").as_deref(),
         ),
     };
-    Box::pin(run(&invocation, &backend, &mut stdout)).await
+    let backend = KubernetesBackend(client);
+    Box::pin(run(&cli.command, &invocation, &backend, &mut stdout)).await
 }

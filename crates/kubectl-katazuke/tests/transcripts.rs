@@ -39,12 +39,12 @@ fn split_arguments(command: &str) -> Vec<String> {
 async fn run_command(backend: &FakeBackend, command: &str) -> (String, u8) {
     let cli = Cli::try_parse_from(split_arguments(command).iter().skip(1)).expect(command);
     let invocation = Invocation {
-        namespace: cli.namespace.clone().unwrap(),
-        cli: &cli,
+        namespace: cli.options.namespace.clone().unwrap(),
+        options: &cli.options,
         color: ColorMode::Disabled,
     };
     let mut out = Vec::new();
-    let (code, stderr) = match Box::pin(run(&invocation, backend, &mut out)).await {
+    let (code, stderr) = match Box::pin(run(&cli.command, &invocation, backend, &mut out)).await {
         Ok(exit) => (exit.code(), String::new()),
         Err(error) => (error.exit_status().code(), format!("{error}\n")),
     };

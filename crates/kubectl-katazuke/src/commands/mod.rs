@@ -1,0 +1,29 @@
+//! One module per command. A command imports only from `shared`, never from another command.
+
+pub(crate) mod adopt;
+pub(crate) mod backup;
+pub(crate) mod compare;
+pub(crate) mod credential;
+pub(crate) mod dashboard;
+pub(crate) mod delete;
+pub(crate) mod explain;
+pub(crate) mod fence;
+pub(crate) mod game_day;
+pub(crate) mod import;
+pub(crate) mod logs;
+pub(crate) mod maintenance;
+pub(crate) mod move_writes;
+pub(crate) mod mysql;
+pub(crate) mod pause;
+pub(crate) mod promote;
+pub(crate) mod rebuild;
+pub(crate) mod recover;
+pub(crate) mod report;
+pub(crate) mod restart;
+pub(crate) mod restore;
+pub(crate) mod rolled_back;
+pub(crate) mod status;
+pub(crate) mod switchover;
+pub(crate) mod timeline;
+pub(crate) mod top;
+pub(crate) mod topology;

@@ -1,0 +1,255 @@
+//! Collects and redacts the files of a support bundle. A failed read is recorded and collection
+//! continues. Secret names come from Pod volumes; the Secrets themselves are not read.
+
+use k8s_openapi::api::events::v1::Event;
+use serde_json::{Value, json};
+use wire::layout;
+
+use super::{SupportBundle, redact};
+use crate::shared::backend::{Backend, ContainerRef, LogOptions, NamespacedName, ResourceKind};
+use crate::shared::error::PluginError;
+use crate::shared::events::{format_timeline, is_cluster_event};
+use crate::shared::explanation::query_text;
+use crate::shared::invocation::Invocation;
+use crate::shared::log_line::LogLine;
+use crate::shared::mysqld::mysqld_container;
+use crate::shared::objects::object_name;
+use crate::shared::operator::{OPERATOR_CONTAINER, OPERATOR_SELECTOR, resolve};
+
+/// The limit per container log.
+const MAX_LOG_LINES: i64 = 5_000;
+
+pub(super) async fn collect_bundle(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    cluster: &str,
+    operator_namespace: &str,
+) -> SupportBundle {
+    let mut bundle = SupportBundle::default();
+    let target = invocation.object_ref(cluster);
+    let operator_namespace = &resolve(backend, target.namespace, operator_namespace).await;
+    let server = bundle.ok_or_record_missing("versions.json", backend.server_version().await);
+    let versions = json!({"kubectlKatazuke": env!("CARGO_PKG_VERSION"), "kubernetes": server});
+    bundle.add_json("versions.json", &versions);
+    let pods = collect_cluster_objects(backend, &mut bundle, target).await;
+    let operators = collect_operator_objects(backend, &mut bundle, operator_namespace).await;
+    collect_events(backend, &mut bundle, target).await;
+    let explanation = query_text(backend, target, operator_namespace).await;
+    if let Some(text) = bundle.ok_or_record_missing("explain.txt", explanation) {
+        bundle.add_text("explain.txt", redact::redact_text(&text));
+    }
+    bundle.add_json("secrets.json", &mounted_secrets(&pods));
+    for pod in &pods {
+        let instance = object_name(pod);
+        let container = mysqld_container(invocation, &instance);
+        collect_logs(backend, &mut bundle, pod, container, |_| true).await;
+        collect_metrics(backend, &mut bundle, container, |_| true).await;
+    }
+    collect_operator_logs_and_metrics(backend, &mut bundle, target, &operators, operator_namespace)
+        .await;
+    bundle
+}
+
+/// Collects the MySQLCluster and its dependent objects. Returns the instance Pods.
+async fn collect_cluster_objects(
+    backend: &impl Backend,
+    bundle: &mut SupportBundle,
+    target: NamespacedName<'_>,
+) -> Vec<Value> {
+    let owned = format!("{}={}", manifests::labels::CLUSTER, target.name);
+    let instances = manifests::labels::pod_selector_string(target.name);
+    let queries = [
+        ("cluster.json", ResourceKind::Cluster, ""),
+        ("pods.json", ResourceKind::Pod, instances.as_str()),
+        ("claims.json", ResourceKind::Pvc, &owned),
+        ("services.json", ResourceKind::Service, &owned),
+        ("configmaps.json", ResourceKind::ConfigMap, &owned),
+        ("budgets.json", ResourceKind::PodDisruptionBudget, &owned),
+    ];
+    let mut pods = Vec::new();
+    for (file, kind, selector) in queries {
+        let listed = backend.list_objects(kind, target.namespace, selector).await;
+        let Some(mut found) = bundle.ok_or_record_missing(file, listed) else {
+            continue;
+        };
+        if kind == ResourceKind::Cluster {
+            found.retain(|resource| object_name(resource) == target.name);
+        }
+        found.sort_by_key(object_name);
+        bundle.add_json(file, &json!(found));
+        if kind == ResourceKind::Pod {
+            pods = found;
+        }
+    }
+    pods
+}
+
+/// Collects the operator's objects. Returns its Pods.
+async fn collect_operator_objects(
+    backend: &impl Backend,
+    bundle: &mut SupportBundle,
+    namespace: &str,
+) -> Vec<Value> {
+    let mut pods = Vec::new();
+    for (file, kind, selector) in [
+        (
+            "operator/deployments.json",
+            ResourceKind::Deployment,
+            OPERATOR_SELECTOR,
+        ),
+        ("operator/pods.json", ResourceKind::Pod, OPERATOR_SELECTOR),
+        ("operator/leases.json", ResourceKind::Lease, ""),
+    ] {
+        let listed = backend.list_objects(kind, namespace, selector).await;
+        let Some(found) = bundle.ok_or_record_missing(file, listed) else {
+            continue;
+        };
+        bundle.add_json(file, &json!(found));
+        if kind == ResourceKind::Pod {
+            pods = found;
+        }
+    }
+    pods
+}
+
+async fn collect_events(
+    backend: &impl Backend,
+    bundle: &mut SupportBundle,
+    target: NamespacedName<'_>,
+) {
+    let listed = backend.list_events(target).await;
+    let Some(events) = bundle.ok_or_record_missing("events.json", listed) else {
+        return;
+    };
+    let about = |event: &&Event| is_cluster_event(event, target.name);
+    let cluster_events: Vec<&Event> = events.iter().filter(about).collect();
+    bundle.add_json("events.json", &json!(cluster_events));
+    let rendered = format_timeline(&events, target.name);
+    bundle.add_text("timeline.txt", redact::redact_text(&rendered));
+}
+
+/// Lists the Secrets that the Pods mount, with their keys if the volume specifies them.
+fn mounted_secrets(pods: &[Value]) -> Value {
+    let volumes = pods.iter().flat_map(|pod| {
+        let volumes = pod.pointer("/spec/volumes").and_then(Value::as_array);
+        volumes.map(Vec::as_slice).unwrap_or_default()
+    });
+    let mut entries: Vec<Value> = Vec::new();
+    for secret in volumes.filter_map(|volume| volume.get("secret")) {
+        let items = secret.get("items").and_then(Value::as_array);
+        let keys: Vec<&Value> = items
+            .into_iter()
+            .flatten()
+            .filter_map(|item| item.get("key"))
+            .collect();
+        let entry = json!({"name": secret.get("secretName"), "keys": keys});
+        if !entries.contains(&entry) {
+            entries.push(entry);
+        }
+    }
+    Value::Array(entries)
+}
+
+/// Collects the current container's log, and the previous one's after a restart.
+async fn collect_logs(
+    backend: &impl Backend,
+    bundle: &mut SupportBundle,
+    pod: &Value,
+    container: ContainerRef<'_>,
+    include: impl Fn(&LogLine) -> bool,
+) {
+    let was_restarted = restart_count(pod, container.name) > 0;
+    let previous_run = was_restarted.then_some((true, ".previous.log"));
+    for (previous, suffix) in std::iter::once((false, ".log")).chain(previous_run) {
+        let file = format!("logs/{}{suffix}", container.pod);
+        let options = LogOptions {
+            previous,
+            since_seconds: None,
+            max_lines: MAX_LOG_LINES,
+        };
+        let log = backend.get_log(container, options).await;
+        if let Some(text) = bundle.ok_or_record_missing(&file, log) {
+            let lines = text
+                .lines()
+                .filter(|line| include(&LogLine::parse("", line)));
+            let filtered: String = lines.flat_map(|line| [line, "\n"]).collect();
+            bundle.add_text(&file, redact::redact_log(&filtered));
+        }
+    }
+}
+
+fn restart_count(pod: &Value, container: &str) -> i64 {
+    let statuses = pod["status"]["containerStatuses"].as_array();
+    let mut statuses = statuses.into_iter().flatten();
+    let status = statuses.find(|status| status["name"] == container);
+    status
+        .and_then(|it| it["restartCount"].as_i64())
+        .unwrap_or_default()
+}
+
+async fn collect_metrics(
+    backend: &impl Backend,
+    bundle: &mut SupportBundle,
+    container: ContainerRef<'_>,
+    include: impl Fn(&str) -> bool,
+) {
+    let pod = container.pod_ref();
+    let file = format!("metrics/{}.txt", pod.name);
+    let response = backend.http_get(pod, layout::PROBE_PORT, "/metrics").await;
+    if let Some(text) = bundle.ok_or_record_missing(&file, response) {
+        let lines = text.lines().filter(|line| include(line));
+        let filtered: String = lines.flat_map(|line| [line, "\n"]).collect();
+        bundle.add_text(&file, redact::redact_text(&filtered));
+    }
+}
+
+/// Collects operator logs and metrics, excluding those of other clusters.
+async fn collect_operator_logs_and_metrics(
+    backend: &impl Backend,
+    bundle: &mut SupportBundle,
+    target: NamespacedName<'_>,
+    pods: &[Value],
+    operator_namespace: &str,
+) {
+    for pod in pods {
+        let container = ContainerRef {
+            namespace: operator_namespace,
+            pod: &object_name(pod),
+            name: OPERATOR_CONTAINER,
+        };
+        let is_about = |line: &LogLine| line.matches_cluster(target.namespace, target.name);
+        collect_logs(backend, bundle, pod, container, is_about).await;
+        let labels = [("cluster", target.name), ("namespace", target.namespace)];
+        let labels = labels.map(|(label, value)| {
+            let prefix = format!("{label}=\"");
+            (format!("{prefix}{value}\""), prefix)
+        });
+        let include_sample = |line: &str| {
+            let mut labels = labels.iter();
+            labels.all(|(label, prefix)| !line.contains(prefix) || line.contains(label))
+        };
+        collect_metrics(backend, bundle, container, include_sample).await;
+    }
+}
+
+impl SupportBundle {
+    /// Returns the value, or records the error and marks `file` as missing.
+    fn ok_or_record_missing<T>(
+        &mut self,
+        file: &str,
+        response: Result<T, PluginError>,
+    ) -> Option<T> {
+        response
+            .inspect_err(|error| self.missing.push((file.to_owned(), error.to_string())))
+            .ok()
+    }
+
+    fn add_json(&mut self, file: &str, value: &Value) {
+        let redacted = redact::redact_object(value.clone());
+        self.add_text(file, format!("{redacted:#}\n"));
+    }
+
+    fn add_text(&mut self, file: &str, text: String) {
+        self.files.push((file.to_owned(), text));
+    }
+}

@@ -1,0 +1,246 @@
+//! Creates the successor's PVCs and restores onto the first.
+//!
+//! The running cluster cannot observe them, because they lack the operator's labels, and cannot name
+//! them, because their generation is far ahead. The replicas' PVCs reserve their storage quota.
+
+use api::MySQLCluster;
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelectorRequirement;
+use kube::api::{Patch, PatchParams};
+use kube::{Resource, ResourceExt};
+use manifests::backup::restore_job;
+use manifests::labels::{CLUSTER_UID, GENERATION, KEPT_SINCE};
+use manifests::quantity::to_nano_units;
+use manifests::{FieldManager, InstanceGeneration, ValidatedCluster, names};
+use serde_json::json;
+
+use super::record::{self, Record, Restored};
+use super::{Next, Replacement};
+use crate::commands::restore::target::with_source;
+use crate::shared::backend::Backend;
+use crate::shared::error::PluginError;
+use crate::shared::job::{JobState, Platform, describe_progress, validate};
+use crate::shared::objects::{Kind, StepError, is_owned_by, label, numeric_label, post_params};
+
+/// A rebuild advances a generation by one, also after the user has gone back to the old PVCs.
+const GENERATION_GAP: u32 = 1000;
+
+pub(super) fn free_generation(pvcs: &[PersistentVolumeClaim]) -> u32 {
+    let generations = pvcs.iter().filter_map(|it| numeric_label(it, GENERATION));
+    let newest = generations.max().unwrap_or(0);
+    // A round number that is at least half of the gap ahead.
+    (newest.saturating_add(GENERATION_GAP / 2) / GENERATION_GAP + 1).saturating_mul(GENERATION_GAP)
+}
+
+impl<B: Backend> Replacement<'_, B> {
+    /// Takes one step of the restore. A failure removes everything that the command has created.
+    pub(super) async fn stage(
+        &mut self,
+        mut record: Record,
+        old: &MySQLCluster,
+    ) -> Result<Next, StepError> {
+        match self.restore(&mut record, old).await {
+            Err(error @ StepError::Final(_)) => {
+                record.delete(&self.objects).await?;
+                Err(error.with_impact(&format!(
+                    "{} is unchanged. Correct the cause, and run the command again",
+                    self.args.name
+                )))
+            }
+            next => next,
+        }
+    }
+
+    async fn restore(
+        &mut self,
+        record: &mut Record,
+        old: &MySQLCluster,
+    ) -> Result<Next, StepError> {
+        if let Some(job) = self
+            .get_staged(record, &record::name(&self.args.name))
+            .await?
+        {
+            return self.follow_job(record, &job).await;
+        }
+        self.create_pvcs(record, old).await?;
+        let job = self.build_job(record, old).await?;
+        self.objects
+            .create::<Job>(&json!(job), &post_params())
+            .await?;
+        Ok(Next::Wait(format!(
+            "Job {} restores onto new PVCs. {} keeps running.",
+            job.name_any(),
+            self.args.name
+        )))
+    }
+
+    /// The objects of a cancelled replacement remain until the garbage collector has deleted them.
+    async fn get_staged<K: Kind>(
+        &self,
+        record: &Record,
+        name: &str,
+    ) -> Result<Option<K>, StepError> {
+        match self.objects.get::<K>(name).await? {
+            Some(other) if !is_owned_by(&other, &record.config_map) => {
+                let message = format!(
+                    "{} {name} exists and does not belong to this replacement",
+                    K::kind(&())
+                );
+                Err(StepError::Transient(PluginError::failed(message)))
+            }
+            own => Ok(own),
+        }
+    }
+
+    /// Creates the missing PVCs, as large as those that have held the data.
+    pub(super) async fn create_pvcs(
+        &self,
+        record: &Record,
+        old: &MySQLCluster,
+    ) -> Result<(), StepError> {
+        let mut spec = validate(old)?;
+        let source_uid = self.request.source_uid.as_ref().unwrap_or(&record.old_uid);
+        for pvc in self.objects.cluster_pvcs(&spec.name).await? {
+            if label(&pvc, CLUSTER_UID).is_some_and(|it| it == source_uid || it == record.old_uid)
+                && !pvc.annotations().contains_key(KEPT_SINCE)
+                && let Some(size) = requested_size(&pvc)
+                && to_nano_units(size) > to_nano_units(&spec.storage.size)
+            {
+                spec.storage.size = size.clone();
+            }
+        }
+        for ordinal in 0..spec.replicas {
+            let mut pvc = build_pvc(&spec, ordinal, record.generation);
+            let existing: Option<PersistentVolumeClaim> =
+                self.get_staged(record, &pvc.name_any()).await?;
+            if existing.is_none() {
+                pvc.metadata.labels = Some(spec.storage.labels.clone());
+                set_owner(&mut pvc, record);
+                self.apply_pvc(&pvc).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives the PVCs the successor's labels and owner. The operator waits for the first instance's.
+    pub(super) async fn hand_over_pvcs(
+        &self,
+        record: &Record,
+        successor: &MySQLCluster,
+    ) -> Result<(), StepError> {
+        let mut spec = validate(successor)?;
+        for ordinal in (0..spec.replicas).rev() {
+            let name = names::pvc(&spec.name, ordinal, record.generation);
+            let live = self.objects.get::<PersistentVolumeClaim>(&name).await?;
+            let Some(live) = live.filter(|it| is_owned_by(it, &record.config_map)) else {
+                continue;
+            };
+            if let Some(size) = requested_size(&live) {
+                spec.storage.size = size.clone();
+            }
+            if spec.storage.storage_class_name.is_some() {
+                spec.storage.storage_class_name = live.spec.and_then(|it| it.storage_class_name);
+            }
+            let mut pvc = build_pvc(&spec, ordinal, record.generation);
+            pvc.metadata.uid = live.metadata.uid;
+            self.apply_pvc(&pvc).await?;
+        }
+        Ok(())
+    }
+
+    /// Uses the operator's field manager, so that the operator can later expand the PVC.
+    async fn apply_pvc(&self, pvc: &PersistentVolumeClaim) -> Result<(), StepError> {
+        let params = PatchParams::apply(FieldManager::Volumes.name());
+        let patch = Patch::Apply(json!(pvc));
+        self.objects
+            .patch::<PersistentVolumeClaim>(&pvc.name_any(), &params, &patch)
+            .await
+    }
+
+    async fn build_job(&self, record: &Record, old: &MySQLCluster) -> Result<Job, StepError> {
+        let platform = Platform::read(&self.objects, &self.args.name).await?;
+        let request = &self.request;
+        let restore = with_source(request.target.clone(), old, request.source_uid.as_deref())?;
+        let mut spec = validate(old)?;
+        spec.image = record.image.clone();
+        spec.accepts_inexact_restore = self.args.accept_inexact;
+        let mut job =
+            platform.job(|image| restore_job(&spec, &restore, record.generation, 1, image));
+        job.metadata.name = Some(record::name(&spec.name));
+        set_owner(&mut job, record);
+        if let Some(pod) = job.spec.as_mut().and_then(|it| it.template.spec.as_mut()) {
+            // The running instances may occupy every node that these rules allow. The rules about
+            // other Pods stay, or the volume could bind where the first instance may not run.
+            let rules = pod
+                .affinity
+                .as_mut()
+                .and_then(|it| it.pod_anti_affinity.as_mut());
+            let terms = rules.and_then(|it| {
+                it.required_during_scheduling_ignored_during_execution
+                    .as_mut()
+            });
+            for selector in terms
+                .into_iter()
+                .flatten()
+                .filter_map(|it| it.label_selector.as_mut())
+            {
+                selector
+                    .match_expressions
+                    .get_or_insert_default()
+                    .push(LabelSelectorRequirement {
+                        key: CLUSTER_UID.to_owned(),
+                        operator: "NotIn".to_owned(),
+                        values: Some(vec![record.old_uid.clone()]),
+                    });
+            }
+            pod.topology_spread_constraints = None;
+        }
+        Ok(job)
+    }
+
+    async fn follow_job(&mut self, record: &mut Record, job: &Job) -> Result<Next, StepError> {
+        match self
+            .job_watch
+            .poll(self.backend, &self.objects, job)
+            .await?
+        {
+            JobState::Waiting(message) => Ok(Next::Wait(message)),
+            JobState::Running(_, progress) => Ok(Next::Wait(describe_progress(progress))),
+            JobState::Failed(cause) => Err(PluginError::failed(cause).into()),
+            JobState::Succeeded(summary) => {
+                let pvc = names::pvc(&self.args.name, 0, record.generation);
+                let pvc: Option<PersistentVolumeClaim> = self.get_staged(record, &pvc).await?;
+                let pvc_uid = pvc.and_then(|it| it.uid());
+                record.restored = Some(Restored { pvc_uid, summary });
+                record.save(&self.objects).await?;
+                Ok(Next::Continue)
+            }
+        }
+    }
+}
+
+fn build_pvc(spec: &ValidatedCluster, ordinal: u32, generation: u32) -> PersistentVolumeClaim {
+    manifests::persistent_volume_claim(
+        spec,
+        InstanceGeneration {
+            ordinal,
+            generation,
+        },
+    )
+}
+
+fn set_owner(object: &mut impl ResourceExt, record: &Record) {
+    *object.owner_references_mut() = record.config_map.owner_ref(&()).into_iter().collect();
+}
+
+fn requested_size(pvc: &PersistentVolumeClaim) -> Option<&Quantity> {
+    pvc.spec
+        .as_ref()?
+        .resources
+        .as_ref()?
+        .requests
+        .as_ref()?
+        .get("storage")
+}

@@ -1,0 +1,55 @@
+//! `rolled-back show`: prints an archive, decoded or raw.
+
+use tokio::io::AsyncWrite;
+
+use super::{ArchiveSelector, archive_command, check_exit_code, select_archive};
+use crate::shared::backend::{Backend, ExecInput};
+use crate::shared::error::PluginError;
+use crate::shared::exit::ExitStatus;
+use crate::shared::invocation::Invocation;
+use crate::shared::mysqld::mysqld_container;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum ArchiveFormat<'a> {
+    /// Decoded in the Pod. An older agent needs mysqlbinlog for that.
+    Decoded,
+    /// The raw bytes of the named file, or of the archive's only file.
+    Raw(Option<&'a str>),
+}
+
+pub(super) async fn run(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    out: &mut (dyn AsyncWrite + Unpin),
+    selector: &ArchiveSelector,
+    format: ArchiveFormat<'_>,
+) -> Result<ExitStatus, PluginError> {
+    let resource = backend
+        .get_cluster(invocation.object_ref(&selector.cluster))
+        .await?;
+    let selected = select_archive(invocation, &resource, selector)?;
+    let command = match format {
+        ArchiveFormat::Decoded => archive_command(&["show", &selected.id]),
+        ArchiveFormat::Raw(None) => archive_command(&["raw", &selected.id]),
+        ArchiveFormat::Raw(Some(file)) => archive_command(&["raw", &selected.id, file]),
+    };
+    let container = mysqld_container(invocation, &selected.instance);
+    let exec_result = backend
+        .exec(container, &command, ExecInput::Closed, out)
+        .await?;
+    match check_exit_code(&selected.instance, &exec_result) {
+        Ok(()) => Ok(ExitStatus::Success),
+        Err(error) if error.exit_status() == ExitStatus::NoMysqlbinlog => Err(PluginError::new(
+            ExitStatus::NoMysqlbinlog,
+            format!(
+                "{error}; to decode locally, run: kubectl katazuke rolled-back show {} {} {} \
+                 {} --raw | mysqlbinlog --base64-output=decode-rows -vv -",
+                selector.cluster,
+                selected.instance,
+                selected.id,
+                invocation.target_options()
+            ),
+        )),
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,133 @@
+//! Gets the leading operator's explanation of a cluster. It may contain user data, so it is only
+//! available through exec in the operator's Pod.
+
+mod text_fallback;
+pub(crate) mod words;
+
+use std::time::Duration;
+
+use tokio::time::timeout;
+use wire::explanation::Explanation;
+
+use crate::shared::backend::{Backend, ContainerRef, ExecInput, ExecResult, NamespacedName};
+use crate::shared::error::PluginError;
+use crate::shared::operator::{OPERATOR_BINARY, OPERATOR_CONTAINER, resolve};
+
+/// Keeps an unresponsive operator from blocking `status` and `topology`.
+const EXPLAIN_TIMEOUT: Duration = Duration::from_secs(5);
+/// The exit code with which an operator rejects a flag that it does not know.
+const EXIT_USAGE: u8 = 2;
+
+#[derive(Debug)]
+pub(crate) struct ExplainResponse {
+    /// The name of the leading operator's Pod.
+    pub(crate) leader: String,
+    pub(crate) explanation: Explanation,
+}
+
+/// A finished run of `katazuke explain`.
+struct ExplainOutput {
+    leader: String,
+    result: ExecResult,
+    stdout: String,
+}
+
+impl ExplainOutput {
+    fn require_success(self) -> Result<Self, PluginError> {
+        if self.result.code != 0 {
+            let reason = format!("operator Pod {}: {}", self.leader, self.result.stderr);
+            return Err(PluginError::failed(reason));
+        }
+        Ok(self)
+    }
+}
+
+/// Gets the leading operator's explanation as a scenario file.
+pub(crate) async fn query_text(
+    backend: &impl Backend,
+    target: NamespacedName<'_>,
+    operator_namespace: &str,
+) -> Result<String, PluginError> {
+    let output = exec_explain(backend, target, operator_namespace, &[]).await?;
+    Ok(output.require_success()?.stdout)
+}
+
+/// Gets the leading operator's explanation from its JSON, or from its text if it has no `-o json`.
+pub(crate) async fn query_operator(
+    backend: &impl Backend,
+    target: NamespacedName<'_>,
+    operator_namespace: &str,
+) -> Result<ExplainResponse, PluginError> {
+    let mut output = exec_explain(backend, target, operator_namespace, &["-o", "json"]).await?;
+    let has_json = output.result.code != EXIT_USAGE;
+    if !has_json {
+        output = exec_explain(backend, target, operator_namespace, &[]).await?;
+    }
+    let ExplainOutput { leader, stdout, .. } = output.require_success()?;
+    let explanation = if has_json {
+        serde_json::from_str(&stdout).map_err(|error| {
+            PluginError::failed(format!(
+                "failed to parse the response of operator Pod {leader}: {error}"
+            ))
+        })?
+    } else {
+        text_fallback::parse(&stdout)
+    };
+    Ok(ExplainResponse {
+        leader,
+        explanation,
+    })
+}
+
+/// Runs `katazuke explain` in the leading operator's Pod, with a timeout.
+async fn exec_explain(
+    backend: &impl Backend,
+    target: NamespacedName<'_>,
+    operator_namespace: &str,
+    flags: &[&str],
+) -> Result<ExplainOutput, PluginError> {
+    let operator_namespace = resolve(backend, target.namespace, operator_namespace).await;
+    let cluster = backend.get_cluster(target).await.ok();
+    let labels = cluster
+        .and_then(|it| it.metadata.labels)
+        .unwrap_or_default();
+    let shard = labels.get(manifests::labels::SHARD).map(String::as_str);
+    let lease = NamespacedName {
+        namespace: &operator_namespace,
+        name: &manifests::names::operator_lease(shard),
+    };
+    let command = [
+        &[OPERATOR_BINARY, "explain", target.namespace, target.name],
+        flags,
+    ]
+    .concat();
+    match timeout(EXPLAIN_TIMEOUT, exec_in_leader(backend, lease, &command)).await {
+        Ok(output) => output,
+        Err(_) => Err(PluginError::failed(format!(
+            "the operator in namespace {operator_namespace} did not respond within {} s",
+            EXPLAIN_TIMEOUT.as_secs()
+        ))),
+    }
+}
+
+async fn exec_in_leader(
+    backend: &impl Backend,
+    lease: NamespacedName<'_>,
+    command: &[&str],
+) -> Result<ExplainOutput, PluginError> {
+    let leader = backend.lease_holder(lease).await?;
+    let container = ContainerRef {
+        namespace: lease.namespace,
+        pod: &leader,
+        name: OPERATOR_CONTAINER,
+    };
+    let mut stdout = Vec::new();
+    let result = backend
+        .exec(container, command, ExecInput::Closed, &mut stdout)
+        .await?;
+    Ok(ExplainOutput {
+        leader,
+        result,
+        stdout: String::from_utf8_lossy(&stdout).into_owned(),
+    })
+}

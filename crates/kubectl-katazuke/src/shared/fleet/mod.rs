@@ -1,0 +1,106 @@
+//! Watches many clusters and summarizes their problems, for `status` and `dashboard`.
+
+pub(crate) mod feed;
+pub(crate) mod lifecycle;
+pub(crate) mod operator;
+pub(crate) mod problem;
+pub(crate) mod runbook;
+pub(crate) mod summary;
+
+use api::MySQLCluster;
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::Namespace;
+use kube::Api;
+use tokio::sync::watch::Receiver;
+
+use crate::shared::backend::Backend;
+use crate::shared::error::PluginError;
+use feed::{Feed, Updates};
+
+/// The clusters to show. `None` selects all.
+#[derive(Debug)]
+pub(crate) struct Scope {
+    pub(crate) namespace: Option<String>,
+    pub(crate) name: Option<String>,
+    pub(crate) operator_namespace: String,
+}
+
+impl Scope {
+    pub(crate) fn watch_clusters(
+        &self,
+        backend: &impl Backend,
+        updates: Updates,
+    ) -> Receiver<Feed<MySQLCluster>> {
+        let fields = self.name.as_ref().map(|it| format!("metadata.name={it}"));
+        let fields = fields.unwrap_or_default();
+        feed::start(
+            backend.client(),
+            self.namespace.as_deref(),
+            &fields,
+            updates,
+        )
+    }
+
+    pub(crate) fn watch_leases(
+        &self,
+        backend: &impl Backend,
+        updates: Updates,
+    ) -> Receiver<Feed<Lease>> {
+        feed::start(
+            backend.client(),
+            Some(&self.operator_namespace),
+            "",
+            updates,
+        )
+    }
+
+    /// Waits for the first lists.
+    pub(crate) async fn open(
+        &self,
+        backend: &impl Backend,
+        updates: Updates,
+    ) -> Result<Feeds, PluginError> {
+        let mut clusters = self.watch_clusters(backend, updates);
+        let mut leases = self.watch_leases(backend, updates);
+        let mut namespaces = watch_terminating_namespaces(backend, updates);
+        let first = clusters.wait_for(Feed::has_answered).await;
+        if let Some(failure) = first.ok().and_then(|feed| feed.failure.clone()) {
+            return Err(PluginError::failed(failure.message));
+        }
+        drop(leases.wait_for(Feed::has_answered).await);
+        drop(namespaces.wait_for(Feed::has_answered).await);
+        Ok(Feeds {
+            clusters,
+            leases,
+            namespaces,
+        })
+    }
+
+    pub(crate) fn empty_message(&self) -> String {
+        match (&self.namespace, &self.name) {
+            (Some(namespace), Some(name)) => {
+                format!("Namespace {namespace} has no MySQLCluster {name}.")
+            }
+            (Some(namespace), None) => format!("Namespace {namespace} has no MySQLCluster."),
+            (None, _) => "No namespace has a MySQLCluster.".to_owned(),
+        }
+    }
+}
+
+/// Only the clusters are required. The user may lack permission for the others.
+pub(crate) struct Feeds {
+    pub(crate) clusters: Receiver<Feed<MySQLCluster>>,
+    pub(crate) leases: Receiver<Feed<Lease>>,
+    pub(crate) namespaces: Receiver<Feed<Namespace>>,
+}
+
+pub(crate) fn watch_terminating_namespaces(
+    backend: &impl Backend,
+    updates: Updates,
+) -> Receiver<Feed<Namespace>> {
+    let api = Api::all(backend.client());
+    feed::start_with_api(backend.client(), api, "status.phase=Terminating", updates)
+}
+
+#[cfg(test)]
+pub(crate) mod fixtures;

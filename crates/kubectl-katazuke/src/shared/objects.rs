@@ -1,0 +1,286 @@
+//! Live reads and writes in the cluster's namespace, with errors that tell whether to try again.
+
+use api::MySQLCluster;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use kube::api::{
+    ApiResource, DeleteParams, DynamicObject, ListParams, Patch, PatchParams, PostParams,
+    Preconditions,
+};
+use kube::{Api, Client, Resource, ResourceExt};
+use manifests::labels::{CLUSTER, CLUSTER_UID};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use crate::shared::backend::{Backend, NamespacedName};
+use crate::shared::connection::describe_failure;
+use crate::shared::error::PluginError;
+use crate::shared::text::printable;
+
+pub(crate) const FIELD_MANAGER: &str = "kubectl-katazuke";
+
+/// Outlasts a restart of the API server.
+const FAILURES_MAX: u32 = 30;
+const FAILURES_UNREPORTED_MAX: u32 = 3;
+
+pub(crate) enum StepError {
+    /// The API server is unavailable, or an object has changed since it was read.
+    Transient(PluginError),
+    Final(PluginError),
+}
+
+impl StepError {
+    pub(crate) fn refused(message: String) -> Self {
+        Self::Final(PluginError::refused(message))
+    }
+
+    /// Whether to try again after this many failures in a row. A lasting cause is printed once.
+    pub(crate) fn is_retried(&self, failures: u32, backend: &impl Backend) -> bool {
+        let Self::Transient(error) = self else {
+            return false;
+        };
+        if failures == FAILURES_UNREPORTED_MAX {
+            backend.warn(&printable(&format!("Trying again for a minute: {error}")));
+        }
+        failures < FAILURES_MAX
+    }
+
+    /// Names the cluster, for a command that works on several.
+    pub(crate) fn about(self, cluster: &str) -> Self {
+        let named =
+            |it: &PluginError| PluginError::new(it.exit_status(), format!("{cluster}: {it}"));
+        match self {
+            Self::Transient(error) => Self::Transient(named(&error)),
+            Self::Final(error) => Self::Final(named(&error)),
+        }
+    }
+
+    /// Adds the state in which a final error leaves the cluster.
+    pub(crate) fn with_impact(self, impact: &str) -> Self {
+        let Self::Final(error) = self else {
+            return self;
+        };
+        let message = format!("{}. {impact}", error.to_string().trim_end_matches('.'));
+        Self::Final(PluginError::failed(message))
+    }
+}
+
+impl From<PluginError> for StepError {
+    fn from(error: PluginError) -> Self {
+        Self::Final(error)
+    }
+}
+
+pub(crate) struct LiveCluster {
+    pub cluster: MySQLCluster,
+    /// The spec as stored, including any fields that are newer than this plugin.
+    pub stored_spec: Value,
+}
+
+pub(crate) trait Kind: Resource<DynamicType = ()> + DeserializeOwned {}
+impl<K: Resource<DynamicType = ()> + DeserializeOwned> Kind for K {}
+
+pub(crate) struct Objects {
+    client: Client,
+    namespace: String,
+}
+
+impl Objects {
+    pub(crate) fn new(client: Client, namespace: &str) -> Self {
+        Self {
+            client,
+            namespace: namespace.to_owned(),
+        }
+    }
+
+    pub(crate) async fn cluster(&self, name: &str) -> Result<Option<LiveCluster>, StepError> {
+        let Some(stored) = self.get_stored::<MySQLCluster>(name).await? else {
+            return Ok(None);
+        };
+        Ok(Some(LiveCluster {
+            cluster: convert(&stored)?,
+            stored_spec: stored.data["spec"].clone(),
+        }))
+    }
+
+    /// The instance PVCs of all clusters that have had this name.
+    pub(crate) async fn cluster_pvcs(
+        &self,
+        name: &str,
+    ) -> Result<Vec<PersistentVolumeClaim>, StepError> {
+        self.list(&format!("{CLUSTER}={name}")).await
+    }
+
+    pub(crate) async fn pods_of(&self, cluster_uid: &str) -> Result<Vec<Pod>, StepError> {
+        self.list(&format!("{CLUSTER_UID}={cluster_uid}")).await
+    }
+
+    pub(crate) async fn get<K: Kind>(&self, name: &str) -> Result<Option<K>, StepError> {
+        self.get_stored::<K>(name)
+            .await?
+            .as_ref()
+            .map(convert)
+            .transpose()
+    }
+
+    async fn get_stored<K: Kind>(&self, name: &str) -> Result<Option<DynamicObject>, StepError> {
+        let read = self.api::<K>().get_opt(name).await;
+        read.map_err(|error| self.error::<K>("get", name, &error))
+    }
+
+    pub(crate) async fn list<K: Kind>(&self, selector: &str) -> Result<Vec<K>, StepError> {
+        let listed = self
+            .api::<K>()
+            .list(&ListParams::default().labels(selector))
+            .await;
+        let listed = listed.map_err(|error| self.error::<K>("list", "objects", &error))?;
+        listed.items.iter().map(convert).collect()
+    }
+
+    /// An existing object is not an error: admission has passed, and the next pass reads the object.
+    pub(crate) async fn create<K: Kind>(
+        &self,
+        object: &Value,
+        params: &PostParams,
+    ) -> Result<(), StepError> {
+        let object: DynamicObject = convert(object)?;
+        match self.api::<K>().create(params, &object).await {
+            Ok(_) => Ok(()),
+            Err(kube::Error::Api(status)) if status.reason == "AlreadyExists" => Ok(()),
+            Err(error) => Err(self.error::<K>("create", &object.name_any(), &error)),
+        }
+    }
+
+    pub(crate) async fn merge<K: Kind>(&self, name: &str, patch: Value) -> Result<(), StepError> {
+        self.patch::<K>(name, &patch_params(), &Patch::Merge(patch))
+            .await
+    }
+
+    pub(crate) async fn patch<K: Kind>(
+        &self,
+        name: &str,
+        params: &PatchParams,
+        patch: &Patch<Value>,
+    ) -> Result<(), StepError> {
+        let patched = self.api::<K>().patch(name, params, patch).await;
+        patched
+            .map(drop)
+            .map_err(|error| self.error::<K>("write", name, &error))
+    }
+
+    /// Deletes the object with its UID as a precondition, unless it is already terminating.
+    pub(crate) async fn delete<K: Kind>(
+        &self,
+        object: &K,
+        params: &DeleteParams,
+    ) -> Result<(), StepError> {
+        if object.meta().deletion_timestamp.is_some() {
+            return Ok(());
+        }
+        let name = object.name_any();
+        let mut params = params.clone();
+        params.preconditions.get_or_insert(Preconditions {
+            uid: object.uid(),
+            resource_version: None,
+        });
+        match self.api::<K>().delete(&name, &params).await {
+            Ok(_) => Ok(()),
+            Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
+            Err(error) => Err(self.error::<K>("delete", &name, &error)),
+        }
+    }
+
+    pub(crate) async fn delete_all<K: Kind>(
+        &self,
+        selector: &str,
+        params: &DeleteParams,
+    ) -> Result<(), StepError> {
+        for object in self.list::<K>(selector).await? {
+            self.delete(&object, params).await?;
+        }
+        Ok(())
+    }
+
+    fn api<K: Kind>(&self) -> Api<DynamicObject> {
+        Api::namespaced_with(
+            self.client.clone(),
+            &self.namespace,
+            &ApiResource::erase::<K>(&()),
+        )
+    }
+
+    fn error<K: Kind>(&self, verb: &str, name: &str, error: &kube::Error) -> StepError {
+        let target = NamespacedName::new(&self.namespace, name);
+        let described = api_error(&format!("{verb} {}", K::kind(&())), target, error);
+        if matches!(error, kube::Error::Api(it) if !matches!(it.code, 409 | 429 | 500..)) {
+            StepError::Final(described)
+        } else {
+            StepError::Transient(described)
+        }
+    }
+}
+
+pub(crate) fn convert<T: DeserializeOwned>(object: &impl Serialize) -> Result<T, StepError> {
+    serde_json::from_value(json!(object)).map_err(|error| {
+        PluginError::failed(format!("failed to parse a Kubernetes object: {error}")).into()
+    })
+}
+
+pub(crate) fn is_owned_by(object: &impl ResourceExt, owner: &impl ResourceExt) -> bool {
+    let mut owners = object.owner_references().iter();
+    owners.any(|it| Some(&it.uid) == owner.meta().uid.as_ref())
+}
+
+pub(crate) fn label<'a>(object: &'a impl ResourceExt, key: &str) -> Option<&'a str> {
+    object.labels().get(key).map(String::as_str)
+}
+
+pub(crate) fn numeric_label(object: &impl ResourceExt, key: &str) -> Option<u32> {
+    label(object, key)?.parse().ok()
+}
+
+pub(crate) fn object_name(object: &Value) -> String {
+    let name = object.pointer("/metadata/name").and_then(Value::as_str);
+    name.unwrap_or_default().to_owned()
+}
+
+pub(crate) fn api_error(
+    operation: &str,
+    target: NamespacedName<'_>,
+    error: &kube::Error,
+) -> PluginError {
+    let NamespacedName { namespace, name } = target;
+    let context = format!("failed to {operation} {name} in namespace {namespace}");
+    let kube::Error::Api(status) = error else {
+        return PluginError::failed(format!("{context}: {}", describe_failure(error)));
+    };
+    if status.code == 404 {
+        return PluginError::not_found(format!("{context}: not found"));
+    }
+    PluginError::failed(format!("{context}: {}", status.message))
+}
+
+pub(crate) fn post_params() -> PostParams {
+    PostParams {
+        field_manager: Some(FIELD_MANAGER.to_owned()),
+        ..PostParams::default()
+    }
+}
+
+pub(crate) fn patch_params() -> PatchParams {
+    PatchParams {
+        field_manager: Some(FIELD_MANAGER.to_owned()),
+        ..PatchParams::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn field_manager_matches_baseline() {
+        compat::assert_lines(
+            "kubernetes/plugin-field-manager.txt",
+            [super::FIELD_MANAGER],
+        );
+    }
+}

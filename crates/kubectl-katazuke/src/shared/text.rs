@@ -1,0 +1,227 @@
+//! Formatting of situations, tables, sizes and colors.
+
+pub(crate) use syntax::size::format_size;
+
+use std::ffi::OsStr;
+
+use api::Role;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ColorMode {
+    Enabled,
+    Disabled,
+}
+
+impl ColorMode {
+    /// Enables color on a terminal, unless `NO_COLOR` is set and not empty (no-color.org).
+    pub fn detect(is_terminal: bool, no_color: Option<&OsStr>) -> Self {
+        if is_terminal && no_color.is_none_or(OsStr::is_empty) {
+            Self::Enabled
+        } else {
+            Self::Disabled
+        }
+    }
+
+    pub(crate) fn colorize(self, text: &str, severity: Severity) -> String {
+        let code = match severity {
+            Severity::Normal => 32,
+            Severity::Warning => 33,
+            Severity::Error => 31,
+        };
+        match self {
+            Self::Enabled => format!("\u{1b}[{code}m{text}\u{1b}[0m"),
+            Self::Disabled => text.to_owned(),
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Severity {
+    Normal,
+    Warning,
+    Error,
+}
+
+/// Returns the role as it is spelled in labels and Service names.
+pub(crate) fn role_name(role: Role) -> &'static str {
+    match role {
+        Role::Primary => "primary",
+        Role::Replica => "replica",
+    }
+}
+
+/// Returns `status.situation` in plain words. A value from a newer operator is returned as it is.
+pub(crate) fn cluster_situation(name: &str) -> &str {
+    match name {
+        "Deleting" => "being deleted",
+        "StatusBehind" => "HA record out of date",
+        "Paused" => "paused",
+        "Offline" => "offline",
+        "Bootstrapping" => "being created",
+        "FailingOver" => "failing over",
+        "SwitchingOver" => "switching over",
+        "Promoting" => "promoting a new primary",
+        "Diverged" => "replicas diverged",
+        "AckedDataMissing" => "acknowledged data missing",
+        "AckedDataUncertain" => "acknowledged data may be lost",
+        "ApplierBroken" => "replicas cannot apply transactions",
+        "Blocked" => "failover blocked",
+        "PrimaryUnclear" => "primary unreachable",
+        "Resuming" => "primary restarting",
+        "Opening" => "primary not writable yet",
+        "DiskFull" => "disk full",
+        "WritesWaiting" => "writes blocked",
+        "Unprotected" => "writes not replicated",
+        "Degraded" => "degraded",
+        "Healthy" => "healthy",
+        "Unseen" => "waiting for the operator",
+        "RecordUnreadable" => "HA record invalid",
+        "ObjectUnreadable" => "resource invalid",
+        "ShardInactive" => "no operator for its shard",
+        unknown => unknown,
+    }
+}
+
+/// Like [`cluster_situation`], for an instance's situation.
+pub(crate) fn instance_situation(name: &str) -> &str {
+    match name {
+        "Primary" => "primary",
+        "PrimaryClosed" => "primary, not serving",
+        "Acker" => "semi-sync replica",
+        "Replica" => "asynchronous replica",
+        "Joining" => "joining semi-sync",
+        "Reincarnated" => "rejoining after a restart",
+        "CatchingUp" => "catching up",
+        "Detached" => "not replicating",
+        "Starting" => "starting",
+        "Gated" => "mysqld stopped",
+        "StartFails" => "mysqld fails to start",
+        "Stuck" => "mysqld not responding",
+        "Busy" => "busy",
+        "Unreachable" => "unreachable",
+        "NoPod" => "no Pod",
+        "PodTrouble" => "Pod not running",
+        "Empty" => "needs a clone",
+        "DataGone" => "data lost",
+        "DiskFull" => "disk full",
+        "VolumeUnreadable" => "volume unreadable",
+        "ApplierStopped" => "applier stopped",
+        "RelayLogsDamaged" => "relay logs damaged",
+        "LacksRows" => "rows missing",
+        "BeyondBinlogs" => "needs purged binary logs",
+        "Errant" => "rolling back errant transactions",
+        "ErrantUnproven" => "errant transactions, needs approval",
+        "RowsDiffer" => "has different rows",
+        "OldPrimaryAlive" => "being stopped to rejoin",
+        "TakesWrites" => "writable by mistake",
+        "Leaving" => "being fenced",
+        "Fenced" => "fenced",
+        unknown => unknown,
+    }
+}
+
+pub(crate) fn format_ha_record(epoch: u64, version: u64, k: u32, ackers: &[String]) -> String {
+    let replicas = if ackers.is_empty() {
+        "none".to_owned()
+    } else {
+        ackers.join(", ")
+    };
+    format!(
+        "epoch {epoch}, version {version}; required acknowledgements: {k}; semi-sync replicas: \
+         {replicas}"
+    )
+}
+
+/// Formats left-aligned columns separated by two spaces.
+pub(crate) fn format_table(rows: &[Vec<String>]) -> String {
+    let columns = rows.iter().map(Vec::len).max().unwrap_or_default();
+    let width = |column: usize| {
+        let cells = rows.iter().filter_map(|row| row.get(column));
+        cells.map(|cell| cell.chars().count()).max().unwrap_or(0)
+    };
+    let widths: Vec<usize> = (0..columns).map(width).collect();
+    let mut text = String::new();
+    for row in rows {
+        let cells = row.iter().zip(&widths);
+        let line: Vec<String> = cells
+            .map(|(cell, width)| format!("{cell:<width$}"))
+            .collect();
+        text.push_str(line.join("  ").trim_end());
+        text.push('\n');
+    }
+    text
+}
+
+/// Replaces control characters. Messages contain names that any database user can choose.
+pub(crate) fn printable(text: &str) -> String {
+    text.replace(char::is_control, " ")
+}
+
+/// Replaces a missing or empty value with a dash.
+pub(crate) fn or_dash(text: Option<&str>) -> String {
+    text.filter(|text| !text.is_empty())
+        .unwrap_or("–")
+        .to_owned()
+}
+
+/// Quotes a word for a POSIX shell if it needs that.
+pub(crate) fn shell_word(text: &str) -> String {
+    if text.contains(|c: char| !c.is_ascii_alphanumeric() && !"-_.:/@".contains(c)) {
+        format!("'{}'", text.replace('\'', r"'\''"))
+    } else {
+        text.to_owned()
+    }
+}
+
+/// What to say after `text` if it suggests a command that lacks `context_option`.
+pub(crate) fn context_reminder(text: &str, context_option: &str) -> Option<String> {
+    (!context_option.is_empty() && text.contains("kubectl "))
+        .then(|| format!("Add{context_option} to the kubectl commands above."))
+}
+
+pub(crate) fn format_proxy(namespace: &str, cluster: &str) -> String {
+    let host = manifests::names::proxy_host(namespace, cluster);
+    format!("{host} (keeps sessions open through a switchover)")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn color_requires_terminal_and_respects_no_color() {
+        let detect = |terminal, no: Option<&str>| ColorMode::detect(terminal, no.map(OsStr::new));
+        assert_eq!(detect(true, None), ColorMode::Enabled);
+        assert_eq!(detect(true, Some("")), ColorMode::Enabled);
+        assert_eq!(detect(true, Some("1")), ColorMode::Disabled);
+        assert_eq!(detect(false, None), ColorMode::Disabled);
+    }
+
+    #[test]
+    fn released_situations_have_plain_words_and_others_are_kept() {
+        let baseline = compat::read("status/cluster.txt");
+        let cluster: fn(&str) -> &str = cluster_situation;
+        for (prefix, describe) in [("cluster ", cluster), ("instance ", instance_situation)] {
+            let names = baseline.lines().filter_map(|it| it.strip_prefix(prefix));
+            let (kept, plain): (Vec<_>, Vec<_>) = names.partition(|name| describe(name) == *name);
+            assert!(kept.is_empty() && !plain.is_empty(), "{prefix}{kept:?}");
+            assert_eq!(describe("FromNewerOperator"), "FromNewerOperator");
+        }
+    }
+
+    #[test]
+    fn formats_sizes_with_binary_units() {
+        let sizes = [0, 1023, 1024, 12_700, 3 << 20, 5 << 40].map(format_size);
+        assert_eq!(
+            sizes,
+            ["0 B", "1023 B", "1.0 KiB", "12.4 KiB", "3.0 MiB", "5.0 TiB"]
+        );
+    }
+
+    #[test]
+    fn aligns_table_columns() {
+        let row = |cells: [&str; 2]| cells.map(str::to_owned).to_vec();
+        let text = format_table(&[row(["A", "B"]), row(["long", "–"]), row(["x", ""])]);
+        assert_eq!(text, "A     B\nlong  –\nx\n");
+    }
+}
