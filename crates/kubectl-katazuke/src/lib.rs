@@ -4,8 +4,8 @@
 //! Kubernetes RBAC governs all access. It does not write `status`, and subcommands that delete data
 //! require `--yes`.
 //!
-//! Formatting is pure ([`text`]) and I/O goes through the `Backend` trait, which lets the
-//! transcripts in docs/reference/kubectl-plugin.md run as tests.
+//! [`cli`] dispatches to `commands`, which use `shared`. The `Backend` trait supplies the API client
+//! and all other I/O, which lets the transcripts in docs/reference/kubectl-plugin.md run as tests.
 
 pub mod cli;
 mod commands;

@@ -1,7 +1,5 @@
 //! The plugin finds its kubeconfig, proxy and credentials as kubectl does.
 
-#![expect(clippy::unwrap_used, reason = "a failed setup fails the test")]
-
 use std::process::Stdio;
 use std::time::Duration;
 

@@ -1,56 +1,16 @@
 //! Runs each command in docs/reference/kubectl-plugin.md and `transcripts.txt` against `fixtures/`
 //! and compares the output. `KATAZUKE_UPDATE_TRANSCRIPTS=1` regenerates both; review the diff.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "tests panic on failure")]
-
-mod backup;
-mod baseline;
-mod fake_backend;
-mod former;
-mod import;
-mod move_writes;
-mod replace;
-mod search;
-
 use std::fmt::Write as _;
 use std::io::Read as _;
 use std::path::Path;
 
 use clap::{CommandFactory, Parser};
-use fake_backend::FakeBackend;
+use fake_api::fault::{Call, Fault};
 use kubectl_katazuke::cli::Cli;
-use kubectl_katazuke::text::ColorMode;
-use kubectl_katazuke::{Invocation, run};
-use serde_json::Value;
 
-/// Splits a command line like a shell, supporting only single quotes.
-fn split_arguments(command: &str) -> Vec<String> {
-    let mut words = Vec::new();
-    for (number, part) in command.split('\'').enumerate() {
-        match number % 2 {
-            0 => words.extend(part.split_whitespace().map(str::to_owned)),
-            _ => words.push(part.to_owned()),
-        }
-    }
-    words
-}
-
-/// Runs a command. Returns its standard output followed by standard error, and its exit code.
-async fn run_command(backend: &FakeBackend, command: &str) -> (String, u8) {
-    let cli = Cli::try_parse_from(split_arguments(command).iter().skip(1)).expect(command);
-    let invocation = Invocation {
-        namespace: cli.options.namespace.clone().unwrap(),
-        options: &cli.options,
-        color: ColorMode::Disabled,
-    };
-    let mut out = Vec::new();
-    let (code, stderr) = match Box::pin(run(&cli.command, &invocation, backend, &mut out)).await {
-        Ok(exit) => (exit.code(), String::new()),
-        Err(error) => (error.exit_status().code(), format!("{error}\n")),
-    };
-    let warnings = backend.warnings.take().concat();
-    (String::from_utf8(out).unwrap() + &warnings + &stderr, code)
-}
+use crate::fake_backend::{FakeBackend, FakeServer};
+use crate::{run_command, split_arguments};
 
 const PAGE: &str = "../../docs/reference/kubectl-plugin.md";
 
@@ -81,13 +41,22 @@ fn page_has_a_valid_example_of_every_command() {
     assert_eq!(missing, [] as [String; 0]);
 }
 
+/// A finalizer keeps `shop` for the commands that follow its deletion.
+fn transcript_backend() -> FakeBackend {
+    let backend = FakeBackend::default();
+    backend.server.api.change("mysqlclusters", "shop", |it| {
+        it["metadata"]["finalizers"] = serde_json::json!(["example.com/keep"]);
+    });
+    backend
+}
+
 /// The commands of a file share one backend. In Markdown, only `console` blocks are transcripts.
 async fn check_transcripts(file: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
     let page = std::fs::read_to_string(&path).unwrap();
     let mut rendered = String::new();
     let mut commands = 0;
-    let backend = FakeBackend::default();
+    let backend = transcript_backend();
     let mut code = 0;
     let mut inside = file != PAGE;
     for line in page.lines() {
@@ -108,7 +77,11 @@ async fn check_transcripts(file: &str) {
             continue;
         }
         assert!(command.starts_with("kubectl katazuke "), "{command}");
-        let (text, exit_code) = run_command(&backend, command).await;
+        let (text, exit_code) = if command.starts_with("kubectl katazuke report ") {
+            run_command(&FakeBackend::new(FakeServer::for_report()), command).await
+        } else {
+            run_command(&backend, command).await
+        };
         code = exit_code;
         commands += 1;
         rendered.push_str(&text);
@@ -153,7 +126,15 @@ async fn output_is_the_same_with_an_operator_that_lacks_json() {
 #[tokio::test]
 async fn commands_send_expected_patches() {
     let backend = FakeBackend::default();
-    for (command, patch) in [
+    let api = &backend.server.api;
+    let (sender, patches) = std::sync::mpsc::channel();
+    api.set_faults(Some(Box::new(move |call: &Call<'_>| {
+        if call.is_write() {
+            sender.send(call.body.clone()).unwrap();
+        }
+        None
+    })));
+    for (command, mut patch) in [
         (
             "kubectl katazuke switchover shop --id m2 --to shop-2 -n db",
             serde_json::json!({"metadata": {"annotations": {"mysql.katazuke.dev/switchover": "m2 to=shop-2"}}}),
@@ -172,19 +153,19 @@ async fn commands_send_expected_patches() {
         ),
         (
             "kubectl katazuke fence shop shop-2 -n db",
-            serde_json::json!({"metadata": {"resourceVersion": "4711", "annotations": {"mysql.katazuke.dev/fenced": "shop-2"}}}),
+            serde_json::json!({"metadata": {"resourceVersion": "current", "annotations": {"mysql.katazuke.dev/fenced": "shop-2"}}}),
         ),
         (
             "kubectl katazuke fence shop shop-0 -n db",
-            serde_json::json!({"metadata": {"resourceVersion": "4711", "annotations": {"mysql.katazuke.dev/fenced": "shop-2,shop-0"}}}),
+            serde_json::json!({"metadata": {"resourceVersion": "current", "annotations": {"mysql.katazuke.dev/fenced": "shop-2,shop-0"}}}),
         ),
         (
             "kubectl katazuke unfence shop shop-2 -n db",
-            serde_json::json!({"metadata": {"resourceVersion": "4711", "annotations": {"mysql.katazuke.dev/fenced": "shop-0"}}}),
+            serde_json::json!({"metadata": {"resourceVersion": "current", "annotations": {"mysql.katazuke.dev/fenced": "shop-0"}}}),
         ),
         (
             "kubectl katazuke unfence shop shop-0 -n db",
-            serde_json::json!({"metadata": {"resourceVersion": "4711", "annotations": {"mysql.katazuke.dev/fenced": null}}}),
+            serde_json::json!({"metadata": {"resourceVersion": "current", "annotations": {"mysql.katazuke.dev/fenced": null}}}),
         ),
         (
             "kubectl katazuke adopt ledger --no-wait -n db",
@@ -203,16 +184,20 @@ async fn commands_send_expected_patches() {
             serde_json::json!({"spec": {"paused": false}}),
         ),
     ] {
+        if let Some(version) = patch.pointer_mut("/metadata/resourceVersion") {
+            let shop = api.get("mysqlclusters", "db", "shop").unwrap();
+            *version = shop["metadata"]["resourceVersion"].clone();
+        }
         let (text, code) = run_command(&backend, command).await;
         assert_eq!(code, 0, "{command}: {text}");
-        assert_eq!(backend.patches.borrow().last(), Some(&patch), "{command}");
+        assert_eq!(patches.try_iter().collect::<Vec<_>>(), [patch], "{command}");
     }
 }
 
 /// A pasted command must not reach a cluster of the same name in the current context.
 #[tokio::test]
 async fn suggested_commands_keep_the_context() {
-    let backend = FakeBackend::default();
+    let backend = transcript_backend();
     let options = "--context staging";
     let mut suggestions = Vec::new();
     for line in include_str!("transcripts.txt").lines() {
@@ -283,7 +268,8 @@ async fn prints_game_day_rbac_for_missing_cluster() {
     let allow = "kubectl katazuke gameday allow shop -n db";
     let (with, _) = run_command(&backend, allow).await;
     let (without, code) = run_command(&backend, &allow.replace("shop", "gone")).await;
-    let warning = "no cluster gone; printing its RBAC objects anyway\n";
+    let warning = "failed to get MySQLCluster gone in namespace db: not found; printing its RBAC \
+                   objects anyway\n";
     assert_eq!((without, code), (with.replace("shop", "gone") + warning, 0));
 }
 
@@ -345,18 +331,40 @@ async fn refused_and_no_op_commands_change_nothing() {
         let (text, code) = run_command(&backend, command).await;
         assert_eq!(code, expected, "{command}: {text}");
     }
-    assert_eq!(*backend.patches.borrow(), [] as [Value; 0]);
+    assert_eq!(backend.server.api.writes(), [] as [String; 0]);
     assert_eq!(*backend.dropped.borrow(), [] as [String; 0]);
-    assert_eq!(*backend.deleted.borrow(), [] as [String; 0]);
+
     let (text, code) = run_command(&backend, "kubectl katazuke delete shop -n db --yes").await;
     assert_eq!(code, 0, "{text}");
-    assert_eq!(*backend.deleted.borrow(), ["shop"]);
+    assert_eq!(backend.server.api.writes(), ["DELETE mysqlclusters/shop"]);
     let (text, code) = run_command(
         &backend,
         "kubectl katazuke rolled-back drop till -n db --yes",
     )
     .await;
     assert_eq!((code, backend.dropped.borrow().len()), (0, 1), "{text}");
+}
+
+#[tokio::test]
+async fn exit_code_reports_why_the_api_server_rejected_a_write() {
+    for (arguments, status, expected) in [
+        ("backup create shop", 409, 3),
+        ("backup create shop", 403, 1),
+        ("restore copy --from shop", 422, 3),
+        ("gameday run weekly", 422, 3),
+        ("pause shop", 404, 4),
+        ("pause shop", 409, 1),
+        ("delete shop --yes", 409, 1),
+        // Someone else was faster.
+        ("delete shop --yes", 404, 0),
+    ] {
+        let backend = FakeBackend::default();
+        let reject = move |call: &Call<'_>| call.is_write().then_some(Fault::Reject(status));
+        backend.server.api.set_faults(Some(Box::new(reject)));
+        let command = format!("kubectl katazuke {arguments} -n db");
+        let (text, code) = run_command(&backend, &command).await;
+        assert_eq!(code, expected, "{command}: {text}");
+    }
 }
 
 #[tokio::test]
@@ -419,13 +427,14 @@ async fn refusal_does_not_print_password() {
 #[tokio::test]
 async fn support_bundle_contains_no_secrets() {
     let event = serde_json::json!({
+        "apiVersion": "events.k8s.io/v1", "kind": "Event",
         "reason": "FailedMount", "note": "mount with password=PLANTED failed",
         "metadata": {"name": "e11", "namespace": "db"},
         "regarding": {"kind": "Pod", "name": "shop-2"}, "eventTime": null});
-    let backend = FakeBackend {
-        event_with_secret: Some(serde_json::from_value(event).unwrap()),
-        ..FakeBackend::default()
-    };
+    let mut server = FakeServer::for_report();
+    server.add([event]);
+    server.logs_have_secrets = true;
+    let backend = FakeBackend::new(server);
     let command = "kubectl katazuke report shop -n db --to here.tar.gz";
     let (text, code) = run_command(&backend, command).await;
     assert_eq!(code, 0, "{text}");

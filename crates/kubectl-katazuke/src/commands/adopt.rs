@@ -16,7 +16,7 @@ use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
 use crate::shared::invocation::Invocation;
 use crate::shared::output::print_json;
-use crate::shared::progress::{adoption_progress, follow_with, print_progress};
+use crate::shared::progress::{adoption_progress, follow, print_progress};
 
 /// Arguments of `adopt`.
 #[derive(Debug, Clone, clap::Args)]
@@ -38,14 +38,14 @@ pub(crate) async fn run(
     args: &AdoptArgs,
 ) -> Result<ExitStatus, PluginError> {
     let name = &args.cluster;
-    let target = invocation.object_ref(&args.cluster);
-    let cluster = backend.get_cluster(target).await?;
-    let pvcs = backend.list_pvcs(target).await?;
+    let objects = invocation.objects(backend);
+    let cluster = objects.require_cluster(name).await?;
+    let pvcs = objects.cluster_pvcs(name).await?;
     let uid = select_uid(&cluster, &pvcs, args.uid.as_deref())?;
     if cluster.annotations().get(ADOPT_VOLUMES) != Some(&uid) {
         let patch =
             json!({"metadata": {"uid": cluster.uid(), "annotations": {ADOPT_VOLUMES: uid}}});
-        backend.patch_cluster(target, &patch).await?;
+        objects.merge::<MySQLCluster>(name, patch).await?;
     }
     let is_stopped = cluster.spec.paused || cluster.spec.offline;
     let message = if is_stopped {
@@ -58,13 +58,12 @@ pub(crate) async fn run(
     print_progress(invocation, backend, out, &message).await?;
     if args.no_wait || is_stopped {
         if invocation.is_json() {
-            print_json(out, &backend.get_cluster(target).await?).await?;
+            print_json(out, &objects.require_cluster(name).await?).await?;
         }
         return Ok(ExitStatus::Success);
     }
-    let read = async || backend.get_cluster(target).await;
     let progress = |current: &MySQLCluster| adoption_progress(&cluster, current);
-    follow_with(invocation, backend, out, &cluster, progress, read).await
+    follow(invocation, backend, out, &cluster, progress).await
 }
 
 /// Returns the UID of the one earlier cluster that has PVCs, or of an adoption in progress.

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use clap::ValueEnum;
+use k8s_openapi::api::core::v1::Secret;
 use manifests::{AppCredentials, connection_data, names};
 use serde::Serialize;
 use tokio::io::AsyncWrite;
@@ -49,8 +50,8 @@ pub(crate) async fn run(
     cluster: &str,
     format: Option<CredentialFormat>,
 ) -> Result<ExitStatus, PluginError> {
-    let target = invocation.object_ref(cluster);
-    let resource = backend.get_cluster(target).await?;
+    let objects = invocation.objects(backend);
+    let resource = objects.require_cluster(cluster).await?;
     let name = names::app_secret(cluster);
     let wants_ca = matches!(format, Some(CredentialFormat::Ca));
     if !resource.spec.has_app_account() && !wants_ca {
@@ -59,8 +60,8 @@ pub(crate) async fn run(
              false. Use the connection Secret of a MySQLUser."
         )));
     }
-    let data = backend.get_secret(invocation.object_ref(&name)).await?;
-    let credential = parse_secret(target.namespace, cluster, data)?;
+    let data = decode(objects.require(&name).await?)?;
+    let credential = parse_secret(&invocation.namespace, cluster, data)?;
     if wants_ca && credential.ca.is_empty() {
         return Err(PluginError::not_found(format!(
             "Secret {name} has no {TLS_CA}. Read that key from Secret {}.",
@@ -78,7 +79,7 @@ pub(crate) async fn run(
         let text = match format {
             None => {
                 let proxy = resource.spec.proxy.as_ref();
-                let proxy = proxy.map(|_| format_proxy(target.namespace, cluster));
+                let proxy = proxy.map(|_| format_proxy(&invocation.namespace, cluster));
                 format_text(&credential, proxy)
             }
             Some(CredentialFormat::Env) => format_env(&credential),
@@ -89,6 +90,18 @@ pub(crate) async fn run(
         print_text(out, &text).await?;
     }
     Ok(ExitStatus::Success)
+}
+
+fn decode(secret: Secret) -> Result<BTreeMap<String, String>, PluginError> {
+    let name = secret.metadata.name.unwrap_or_default();
+    let data = secret.data.unwrap_or_default().into_iter();
+    data.map(|(key, bytes)| match String::from_utf8(bytes.0) {
+        Ok(text) => Ok((key, text)),
+        Err(_) => Err(PluginError::failed(format!(
+            "key {key} in Secret {name} is not valid UTF-8"
+        ))),
+    })
+    .collect()
 }
 
 /// A Secret that the user supplies may have only the credentials.

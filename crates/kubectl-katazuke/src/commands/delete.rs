@@ -7,6 +7,7 @@ use std::fmt::Write;
 use api::{DeletionPolicy, MySQLCluster};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
+use kube::api::DeleteParams;
 use manifests::labels::{self, PROTECTED};
 use serde::Serialize;
 use serde_json::Value;
@@ -76,13 +77,15 @@ pub(crate) async fn run(
     mode: DeleteMode,
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(cluster);
-    let resource = backend.get_cluster(target).await?;
+    let objects = invocation.objects(backend);
+    let resource = objects.require_cluster(cluster).await?;
     let rbac_objects = match resource.spec.game_days {
         // Only their names are shown, which do not depend on the operator's namespace.
         Some(_) => game_day_rbac::rbac_objects(target, manifests::OPERATOR_NAMESPACE)?,
         None => Vec::new(),
     };
-    let preview = preview_deletion(&resource, &rbac_objects, &backend.list_pvcs(target).await?);
+    let pvcs = objects.cluster_pvcs(cluster).await?;
+    let preview = preview_deletion(&resource, &rbac_objects, &pvcs);
     if invocation.is_json() {
         print_json(out, &preview).await?;
     } else {
@@ -109,7 +112,7 @@ pub(crate) async fn run(
             "nothing was deleted; to confirm, repeat the command with --yes",
         )),
         (DeleteMode::Confirmed, None) => {
-            backend.delete_cluster(&resource).await?;
+            objects.delete(&resource, &DeleteParams::default()).await?;
             if !invocation.is_json() {
                 print_text(out, &format!("{cluster} is being deleted\n")).await?;
             }

@@ -26,7 +26,7 @@ pub(crate) async fn run(
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(cluster);
     // Report a mistyped name as "not found" instead of as an operator error.
-    backend.get_cluster(target).await?;
+    invocation.objects(backend).require_cluster(cluster).await?;
     let text = query_text(backend, target, operator_namespace).await?;
     if invocation.is_json() {
         let (snapshot, outcome) = text.split_once("---\n").unwrap_or((&text, ""));

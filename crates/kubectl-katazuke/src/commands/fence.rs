@@ -30,8 +30,8 @@ pub(crate) async fn run(
     instance: &str,
     desired: FenceState,
 ) -> Result<ExitStatus, PluginError> {
-    let target = invocation.object_ref(cluster);
-    let resource = backend.get_cluster(target).await?;
+    let objects = invocation.objects(backend);
+    let resource = objects.require_cluster(cluster).await?;
     let mut names = fenced_instances(&resource);
     let message = match (desired, names.contains(&instance)) {
         (FenceState::Fenced, true) => format!("{instance} is already fenced\n"),
@@ -39,13 +39,13 @@ pub(crate) async fn run(
             validate_fence(&resource, instance)?;
             names.push(instance);
             let patch = fence_patch(&resource, &names);
-            backend.patch_cluster(target, &patch).await?;
+            objects.merge::<MySQLCluster>(cluster, patch).await?;
             format_confirmation(&resource, instance, &invocation.target_options())
         }
         (FenceState::Unfenced, true) => {
             names.retain(|name| *name != instance);
             let patch = fence_patch(&resource, &names);
-            backend.patch_cluster(target, &patch).await?;
+            objects.merge::<MySQLCluster>(cluster, patch).await?;
             format!("{instance} is unfenced and will rejoin the cluster\n")
         }
         (FenceState::Unfenced, false) => {

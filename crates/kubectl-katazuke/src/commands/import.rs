@@ -55,7 +55,7 @@ pub(crate) async fn run(
             .map_err(|error| PluginError::failed(format!("failed to read {file}: {error}")))
     };
     let input = open()?;
-    let resource = backend.get_cluster(invocation.object_ref(cluster)).await?;
+    let resource = invocation.objects(backend).require_cluster(cluster).await?;
     let status = resource.status.unwrap_or_default();
     let primary = status.primary.ok_or_else(|| {
         let reason = status.why.unwrap_or_default();

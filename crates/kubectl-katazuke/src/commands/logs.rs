@@ -2,30 +2,31 @@
 //! that could not be read.
 
 use clap::Args;
+use k8s_openapi::api::core::v1::Pod;
 use manifests::OPERATOR_NAMESPACE;
 use manifests::labels::pod_selector_string;
 use tokio::io::AsyncWrite;
 
-use crate::shared::backend::{Backend, ContainerRef, LogOptions, ResourceKind};
+use crate::shared::backend::Backend;
 use crate::shared::cluster::find_instance;
 use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
 use crate::shared::invocation::Invocation;
 use crate::shared::log_line::LogLine;
 use crate::shared::mysqld::MYSQLD_CONTAINER;
-use crate::shared::objects::object_name;
+use crate::shared::objects::{LogOptions, Objects, object_name};
 use crate::shared::operator::{OPERATOR_CONTAINER, OPERATOR_SELECTOR, resolve};
 use crate::shared::output::{print_json, print_text};
 use crate::shared::text::{Severity, format_table};
 
 /// The limit per container.
-pub(crate) const MAX_LOG_LINES: i64 = 10_000;
+const MAX_LOG_LINES: i64 = 10_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct LogSource {
-    pub(crate) namespace: String,
-    pub(crate) pod: String,
-    pub(crate) container: &'static str,
+struct LogSource {
+    namespace: String,
+    pod: String,
+    container: &'static str,
 }
 
 /// Arguments of `logs`.
@@ -56,8 +57,8 @@ pub(crate) async fn run(
     out: &mut (dyn AsyncWrite + Unpin),
     args: &LogsArgs,
 ) -> Result<ExitStatus, PluginError> {
-    let target = invocation.object_ref(&args.cluster);
-    let resource = backend.get_cluster(target).await?;
+    let objects = invocation.objects(backend);
+    let resource = objects.require_cluster(&args.cluster).await?;
     if let Some(instance) = &args.instance {
         find_instance(&resource, instance)?;
     }
@@ -69,7 +70,8 @@ pub(crate) async fn run(
             since_seconds: args.since,
             max_lines: MAX_LOG_LINES,
         };
-        match backend.get_log(source.container(), options).await {
+        let objects = Objects::new(backend.client(), &source.namespace);
+        match objects.log(&source.pod, source.container, options).await {
             Ok(text) => lines.extend(parse_log(invocation, &args.cluster, &source, &text)),
             Err(error) => errors.push(error.to_string()),
         }
@@ -87,16 +89,6 @@ pub(crate) async fn run(
             "the logs are incomplete: {}",
             errors.join("; ")
         )))
-    }
-}
-
-impl LogSource {
-    pub(crate) fn container(&self) -> ContainerRef<'_> {
-        ContainerRef {
-            namespace: &self.namespace,
-            pod: &self.pod,
-            name: self.container,
-        }
     }
 }
 
@@ -144,9 +136,8 @@ async fn list_pod_names(
     namespace: &str,
     selector: &str,
 ) -> Result<Vec<String>, PluginError> {
-    let pods = backend
-        .list_objects(ResourceKind::Pod, namespace, selector)
-        .await?;
+    let objects = Objects::new(backend.client(), namespace);
+    let pods = objects.list_untyped::<Pod>(selector).await?;
     let mut names: Vec<String> = pods.iter().map(object_name).collect();
     names.sort();
     Ok(names)
@@ -190,7 +181,7 @@ fn format_lines(invocation: &Invocation<'_>, lines: &[LogLine]) -> String {
 }
 
 /// Parses a duration such as `90s`, `30m`, `2h` or `1d` into seconds.
-pub(crate) fn parse_duration(text: &str) -> Result<i64, String> {
+fn parse_duration(text: &str) -> Result<i64, String> {
     let seconds = api::parse_duration_seconds(text)
         .and_then(|seconds| i64::try_from(seconds).ok())
         .filter(|seconds| *seconds > 0);

@@ -1,6 +1,6 @@
 //! `maintenance start`: sets the annotation that starts the work in `status.maintenance`.
 
-use api::MaintenanceWork;
+use api::{MaintenanceWork, MySQLCluster};
 use clap::Subcommand;
 use manifests::labels::START_MAINTENANCE;
 use serde_json::json;
@@ -31,9 +31,9 @@ pub(crate) async fn run(
     command: &MaintenanceCommand,
 ) -> Result<ExitStatus, PluginError> {
     let MaintenanceCommand::Start { cluster } = command;
-    let target = invocation.object_ref(cluster);
+    let objects = invocation.objects(backend);
     let options = invocation.target_options();
-    let resource = backend.get_cluster(target).await?;
+    let resource = objects.require_cluster(cluster).await?;
     if resource.spec.paused {
         return Err(PluginError::refused(format!(
             "{cluster} is paused; first run: kubectl katazuke resume {cluster} \
@@ -61,7 +61,7 @@ pub(crate) async fn run(
         return Ok(ExitStatus::Success);
     };
     let patch = json!({"metadata": {"annotations": {START_MAINTENANCE: pending.id}}});
-    backend.patch_cluster(target, &patch).await?;
+    objects.merge::<MySQLCluster>(cluster, patch).await?;
     let message = format!(
         "Start of the {} of {cluster} requested. Check progress: kubectl katazuke status \
          {cluster} {options}\n",

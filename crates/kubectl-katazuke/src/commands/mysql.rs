@@ -70,9 +70,8 @@ pub(crate) async fn run(
             "--output json requires --execute or statements on standard input",
         ));
     }
-    let resource = backend.get_cluster(invocation.object_ref(cluster)).await?;
+    let resource = invocation.objects(backend).require_cluster(cluster).await?;
     let instance = select_instance(&resource, args)?;
-
     if !args.admin && !args.read_only && is_standby(&resource) {
         backend.warn("A standby has only its source's accounts. If the login fails, add --read-only or --admin.");
     } else if !args.admin && !args.read_only && !resource.spec.has_app_account() {

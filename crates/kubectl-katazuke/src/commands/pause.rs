@@ -1,5 +1,6 @@
 //! `pause` and `resume`: set `spec.paused`.
 
+use api::MySQLCluster;
 use serde_json::json;
 use tokio::io::AsyncWrite;
 
@@ -24,12 +25,12 @@ pub(crate) async fn run(
     cluster: &str,
     desired: PauseState,
 ) -> Result<ExitStatus, PluginError> {
-    let target = invocation.object_ref(cluster);
-    let is_paused = backend.get_cluster(target).await?.spec.paused;
+    let objects = invocation.objects(backend);
+    let is_paused = objects.require_cluster(cluster).await?.spec.paused;
     let wants_pause = desired == PauseState::Paused;
     if is_paused != wants_pause {
         let patch = json!({"spec": {"paused": wants_pause}});
-        backend.patch_cluster(target, &patch).await?;
+        objects.merge::<MySQLCluster>(cluster, patch).await?;
     }
     let message = match (desired, is_paused) {
         (PauseState::Paused, false) => format!(

@@ -12,7 +12,7 @@ use crate::shared::backend::Backend;
 use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
 use crate::shared::invocation::Invocation;
-use crate::shared::progress::{Progress, follow_with, print_progress};
+use crate::shared::progress::{Progress, follow, print_progress};
 use crate::shared::standby::{
     accepted_risks, awaits_peer, condition_message, has_peer, last_demotion, lasting_obstacle,
     parse_risk, pending_demotion, pending_promotion, phase, policy, risk_message, status_message,
@@ -46,9 +46,10 @@ pub(crate) async fn run(
     out: &mut (dyn AsyncWrite + Unpin),
     args: &PromoteArgs,
 ) -> Result<ExitStatus, PluginError> {
-    let target = invocation.object_ref(&args.cluster);
+    let name = &args.cluster;
+    let objects = invocation.objects(backend);
     let options = invocation.target_options();
-    let mut resource = backend.get_cluster(target).await?;
+    let mut resource = objects.require_cluster(name).await?;
     for _ in 0..READ_ONLY_POLLS_MAX {
         let has_writers = !args.accept.contains(&PromotionRisk::PossibleWrites)
             && risk_message(&resource, PromotionRisk::PossibleWrites).is_some();
@@ -56,7 +57,7 @@ pub(crate) async fn run(
             break;
         }
         backend.wait_before_poll().await;
-        resource = backend.get_cluster(target).await?;
+        resource = objects.require_cluster(name).await?;
     }
     let declared = accepted_risks(&resource).to_vec();
     if let Some(source) = &mut resource.spec.source {
@@ -80,11 +81,10 @@ pub(crate) async fn run(
     };
     if let Some(policy) = check(&resource, args, &options).map_err(refuse)? {
         let patch = source_patch(Some(policy), accepted_risks(&resource));
-        backend.patch_cluster(target, &patch).await?;
-        let message = format!("Promotion of {} requested.", args.cluster);
+        objects.merge::<MySQLCluster>(name, patch).await?;
+        let message = format!("Promotion of {name} requested.");
         print_progress(invocation, backend, out, &message).await?;
     }
-    let read = async || backend.get_cluster(target).await;
     let is_withdrawn = AtomicBool::new(false);
     let observe = |resource: &MySQLCluster| {
         is_withdrawn.store(
@@ -93,13 +93,15 @@ pub(crate) async fn run(
         );
         progress(resource, &options)
     };
-    let result = follow_with(invocation, backend, out, &resource, observe, &read).await;
+    let result = follow(invocation, backend, out, &resource, observe).await;
     // This command never sets WhenDemoted, which belongs to a move.
     let is_own = |policy: PromotionPolicy| policy != PromotionPolicy::WhenDemoted;
     // A field of another manager would keep server-side apply from removing `spec.source`.
-    if is_withdrawn.into_inner() || (result.is_ok() && policy(&read().await?).is_some_and(is_own)) {
+    if is_withdrawn.into_inner()
+        || (result.is_ok() && policy(&objects.require_cluster(name).await?).is_some_and(is_own))
+    {
         let patch = source_patch(None, &declared);
-        backend.patch_cluster(target, &patch).await?;
+        objects.merge::<MySQLCluster>(name, patch).await?;
     }
     result
 }

@@ -1,6 +1,7 @@
 //! `rebuild`: sets the annotation that approves re-cloning an instance onto a new PVC, filling in
 //! the UID of the current PVC. The operator decides when it is safe to proceed.
 
+use api::MySQLCluster;
 use serde_json::json;
 use tokio::io::AsyncWrite;
 
@@ -22,8 +23,8 @@ pub(crate) async fn run(
     instance: &str,
     yes: bool,
 ) -> Result<ExitStatus, PluginError> {
-    let target = invocation.object_ref(cluster);
-    let resource = backend.get_cluster(target).await?;
+    let objects = invocation.objects(backend);
+    let resource = objects.require_cluster(cluster).await?;
     let status = resource.status.as_ref();
     let found = find_instance(&resource, instance)?;
     if status.and_then(|status| status.primary.as_deref()) == Some(instance) {
@@ -33,7 +34,7 @@ pub(crate) async fn run(
             invocation.target_options()
         )));
     }
-    let uid = find_pvc_uid(backend, target, found, "rebuild").await?;
+    let uid = find_pvc_uid(&objects, cluster, found, "rebuild").await?;
     let volume = found.volume.as_deref().unwrap_or_default();
     let retention = match resource.spec.rebuild.replaced_pvc_retention_seconds() {
         None => "is retained until you delete it",
@@ -53,7 +54,7 @@ pub(crate) async fn run(
     }
     let value = format!("instance={instance} volume={uid}");
     let patch = json!({"metadata": {"annotations": {REBUILD_ANNOTATION: value}}});
-    backend.patch_cluster(target, &patch).await?;
+    objects.merge::<MySQLCluster>(cluster, patch).await?;
     let message = format!(
         "Rebuild requested. Check progress: kubectl katazuke status {cluster} \
              {}\n",

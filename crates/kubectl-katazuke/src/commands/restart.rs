@@ -1,6 +1,7 @@
 //! `restart`: changes a Pod annotation in the spec, as `kubectl rollout restart` does. The operator
 //! then replaces the Pods in a rolling update.
 
+use api::MySQLCluster;
 use manifests::labels::RESTARTED_AT;
 use serde_json::json;
 use tokio::io::AsyncWrite;
@@ -17,9 +18,9 @@ pub(crate) async fn run(
     out: &mut (dyn AsyncWrite + Unpin),
     cluster: &str,
 ) -> Result<ExitStatus, PluginError> {
-    let target = invocation.object_ref(cluster);
+    let objects = invocation.objects(backend);
     let options = invocation.target_options();
-    let api::MySQLCluster { spec, status, .. } = backend.get_cluster(target).await?;
+    let MySQLCluster { spec, status, .. } = objects.require_cluster(cluster).await?;
     if spec.paused {
         return Err(PluginError::refused(format!(
             "{cluster} is paused; first run: kubectl katazuke resume {cluster} \
@@ -32,7 +33,7 @@ pub(crate) async fn run(
     }
     let annotations = json!({RESTARTED_AT: backend.now().to_string()});
     let patch = json!({"spec": {"podTemplate": {"annotations": annotations}}});
-    backend.patch_cluster(target, &patch).await?;
+    objects.merge::<MySQLCluster>(cluster, patch).await?;
     let impact = match spec.replicas {
         1 => "It is unavailable until its only instance has restarted.",
         2 => "Writes may wait while its only replica restarts.",

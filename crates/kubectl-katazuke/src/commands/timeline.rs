@@ -16,13 +16,13 @@ pub(crate) async fn run(
     out: &mut (dyn AsyncWrite + Unpin),
     cluster: &str,
 ) -> Result<ExitStatus, PluginError> {
-    let target = invocation.object_ref(cluster);
     // Do not require the cluster to exist: its events outlive it.
-    let entries = timeline_entries(&backend.list_events(target).await?, cluster);
+    let events = invocation.objects(backend).list("").await?;
+    let entries = timeline_entries(&events, cluster);
     if invocation.is_json() {
         print_json(out, &entries).await?;
     } else if entries.is_empty() {
-        let namespace = target.namespace;
+        let namespace = &invocation.namespace;
         let message = format!("No recent events for {cluster} in namespace {namespace}\n");
         print_text(out, &message).await?;
     } else {

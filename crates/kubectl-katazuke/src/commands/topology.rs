@@ -61,7 +61,7 @@ pub(crate) async fn run(
     operator_namespace: &str,
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(cluster);
-    let resource = backend.get_cluster(target).await?;
+    let resource = invocation.objects(backend).require_cluster(cluster).await?;
     let topology = match query_operator(backend, target, operator_namespace).await {
         Ok(response) => topology_from_operator(&resource, response),
         Err(reason) => topology_from_status(&resource, &reason.to_string()),

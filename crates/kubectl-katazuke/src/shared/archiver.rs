@@ -1,6 +1,7 @@
 //! Reaches a store through an archiver's container, which has its credentials, keys and volume.
 
 use clap::Args;
+use k8s_openapi::api::core::v1::Pod;
 use manifests::backup::{ARCHIVER_COMPONENT, CONTAINER};
 use manifests::labels::COMPONENT;
 use recovery::search::HEARTBEAT_INTERVAL;
@@ -8,8 +9,9 @@ use serde_json::Value;
 use tokio::io::AsyncWrite;
 use wire::backup::STORE_VOLUME_DIR;
 
-use crate::shared::backend::{Backend, ContainerRef, ExecInput, ExecResult, ResourceKind};
+use crate::shared::backend::{Backend, ContainerRef, ExecInput, ExecResult};
 use crate::shared::error::PluginError;
+use crate::shared::objects::Objects;
 use crate::shared::operator::OPERATOR_BINARY;
 
 /// The beginnings of the archiver's arguments that other commands need too.
@@ -46,9 +48,8 @@ impl Archiver {
         namespace: &str,
     ) -> Result<Vec<Self>, PluginError> {
         let selector = format!("{COMPONENT}={ARCHIVER_COMPONENT}");
-        let pods = backend
-            .list_objects(ResourceKind::Pod, namespace, &selector)
-            .await?;
+        let objects = Objects::new(backend.client(), namespace);
+        let pods = objects.list_untyped::<Pod>(&selector).await?;
         Ok(pods.iter().filter_map(Self::from_pod).collect())
     }
 

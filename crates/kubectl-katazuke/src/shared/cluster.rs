@@ -5,8 +5,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use manifests::labels::FENCED;
 
-use crate::shared::backend::{Backend, NamespacedName};
 use crate::shared::error::PluginError;
+use crate::shared::objects::Objects;
 
 pub(crate) fn find_condition<'a>(resource: &'a MySQLCluster, kind: &str) -> Option<&'a Condition> {
     let conditions = &resource.status.as_ref()?.conditions;
@@ -79,13 +79,13 @@ pub(crate) fn fenced_instances(resource: &MySQLCluster) -> Vec<&str> {
 
 /// Returns the UID by which an approval of `action` identifies the instance's data.
 pub(crate) async fn find_pvc_uid(
-    backend: &impl Backend,
-    cluster: NamespacedName<'_>,
+    objects: &Objects,
+    cluster: &str,
     instance: &InstanceStatus,
     action: &str,
 ) -> Result<String, PluginError> {
     let InstanceStatus { name, volume, .. } = instance;
-    let pvcs = backend.list_pvcs(cluster).await?;
+    let pvcs = objects.cluster_pvcs(cluster).await?;
     let pvc = pvcs.iter().find(|pvc| Some(pvc.name_any()) == *volume);
     pvc.and_then(ResourceExt::uid).ok_or_else(|| {
         let volume = volume.as_deref().unwrap_or("name unknown");

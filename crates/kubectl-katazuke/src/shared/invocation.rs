@@ -4,7 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-use crate::shared::backend::NamespacedName;
+use crate::shared::backend::{Backend, NamespacedName};
+use crate::shared::objects::Objects;
 use crate::shared::text::{ColorMode, shell_word};
 
 /// The options of every command.
@@ -65,6 +66,10 @@ impl Invocation<'_> {
 
     pub(crate) fn object_ref<'a>(&'a self, name: &'a str) -> NamespacedName<'a> {
         NamespacedName::new(&self.namespace, name)
+    }
+
+    pub(crate) fn objects(&self, backend: &impl Backend) -> Objects {
+        Objects::new(backend.client(), &self.namespace)
     }
 
     pub(crate) fn is_json(&self) -> bool {

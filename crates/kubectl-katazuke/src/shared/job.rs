@@ -4,6 +4,7 @@ use api::MySQLCluster;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::PodSpec;
+use k8s_openapi::api::events::v1::Event;
 use kube::ResourceExt;
 use manifests::backup::CONTAINER;
 use manifests::labels::CLUSTER_UID;
@@ -122,9 +123,7 @@ impl JobWatch {
         }
         self.idle_polls += 1;
         let uid = pod.map_or(job.uid(), ResourceExt::uid);
-        let events = backend
-            .list_events(NamespacedName::new(&namespace, &name))
-            .await;
+        let events = objects.list::<Event>("").await;
         let warning = events.into_iter().flatten().rfind(|event| {
             event.type_.as_deref() == Some("Warning")
                 && event.regarding.as_ref().is_some_and(|it| it.uid == uid)

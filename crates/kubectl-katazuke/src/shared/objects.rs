@@ -1,11 +1,12 @@
-//! Live reads and writes in the cluster's namespace, with errors that tell whether to try again.
+//! All reads and writes of Kubernetes objects, with errors that tell whether to try again.
 
 use api::MySQLCluster;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::api::{
-    ApiResource, DeleteParams, DynamicObject, ListParams, Patch, PatchParams, PostParams,
-    Preconditions,
+    ApiResource, DeleteParams, DynamicObject, ListParams, LogParams, Patch, PatchParams,
+    PostParams, Preconditions,
 };
+use kube::core::TypeMeta;
 use kube::{Api, Client, Resource, ResourceExt};
 use manifests::labels::{CLUSTER, CLUSTER_UID};
 use serde::Serialize;
@@ -17,15 +18,32 @@ use crate::shared::connection::describe_failure;
 use crate::shared::error::PluginError;
 use crate::shared::text::printable;
 
+/// Selects part of a container's log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct LogOptions {
+    /// Read the log of the previous container.
+    pub previous: bool,
+    /// The maximum age by the node's clock, or `None` for no limit.
+    pub since_seconds: Option<i64>,
+    /// The maximum number of lines, counted from the end.
+    pub max_lines: i64,
+}
+
 pub(crate) const FIELD_MANAGER: &str = "kubectl-katazuke";
+
+/// The namespace for which [`Objects::list_untyped`] lists the whole Kubernetes cluster.
+pub(crate) const ALL_NAMESPACES: &str = "";
 
 /// Outlasts a restart of the API server.
 const FAILURES_MAX: u32 = 30;
 const FAILURES_UNREPORTED_MAX: u32 = 3;
 
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum StepError {
     /// The API server is unavailable, or an object has changed since it was read.
+    #[error(transparent)]
     Transient(PluginError),
+    #[error(transparent)]
     Final(PluginError),
 }
 
@@ -71,6 +89,14 @@ impl From<PluginError> for StepError {
     }
 }
 
+/// For a command that does not try again.
+impl From<StepError> for PluginError {
+    fn from(error: StepError) -> Self {
+        let (StepError::Transient(error) | StepError::Final(error)) = error;
+        error
+    }
+}
+
 pub(crate) struct LiveCluster {
     pub cluster: MySQLCluster,
     /// The spec as stored, including any fields that are newer than this plugin.
@@ -98,17 +124,23 @@ impl Objects {
             return Ok(None);
         };
         Ok(Some(LiveCluster {
-            cluster: convert(&stored)?,
+            cluster: self.parse(&stored)?,
             stored_spec: stored.data["spec"].clone(),
         }))
     }
 
-    /// The instance PVCs of all clusters that have had this name.
+    pub(crate) async fn require_cluster(&self, name: &str) -> Result<MySQLCluster, StepError> {
+        self.require(name).await
+    }
+
+    /// The instance PVCs of all clusters that have had this name, sorted by name.
     pub(crate) async fn cluster_pvcs(
         &self,
         name: &str,
     ) -> Result<Vec<PersistentVolumeClaim>, StepError> {
-        self.list(&format!("{CLUSTER}={name}")).await
+        let mut pvcs = self.list(&format!("{CLUSTER}={name}")).await?;
+        pvcs.sort_by_key(PersistentVolumeClaim::name_any);
+        Ok(pvcs)
     }
 
     pub(crate) async fn pods_of(&self, cluster_uid: &str) -> Result<Vec<Pod>, StepError> {
@@ -116,11 +148,14 @@ impl Objects {
     }
 
     pub(crate) async fn get<K: Kind>(&self, name: &str) -> Result<Option<K>, StepError> {
-        self.get_stored::<K>(name)
-            .await?
-            .as_ref()
-            .map(convert)
-            .transpose()
+        let stored = self.get_stored::<K>(name).await?;
+        stored.map(|it| self.parse(&it)).transpose()
+    }
+
+    /// Like [`Self::get`], but a missing object is an error.
+    pub(crate) async fn require<K: Kind>(&self, name: &str) -> Result<K, StepError> {
+        let read = self.api::<K>().get(name).await;
+        self.parse(&read.map_err(|error| self.error::<K>("get", name, &error))?)
     }
 
     async fn get_stored<K: Kind>(&self, name: &str) -> Result<Option<DynamicObject>, StepError> {
@@ -128,13 +163,61 @@ impl Objects {
         read.map_err(|error| self.error::<K>("get", name, &error))
     }
 
+    /// Lists by label selector. An empty selector matches all objects.
     pub(crate) async fn list<K: Kind>(&self, selector: &str) -> Result<Vec<K>, StepError> {
-        let listed = self
+        let listed = self.list_stored::<K>(self.api::<K>(), selector).await?;
+        listed.iter().map(|it| self.parse(it)).collect()
+    }
+
+    /// Like [`Self::list`], including objects and fields that this release cannot parse.
+    pub(crate) async fn list_untyped<K: Kind>(
+        &self,
+        selector: &str,
+    ) -> Result<Vec<Value>, StepError> {
+        let api = match self.namespace.as_str() {
+            ALL_NAMESPACES => Api::all_with(self.client.clone(), &ApiResource::erase::<K>(&())),
+            _ => self.api::<K>(),
+        };
+        let listed = self.list_stored::<K>(api, selector).await?;
+        // List items lack `apiVersion` and `kind`.
+        let types = || Some(TypeMeta::resource::<K>());
+        Ok(listed
+            .into_iter()
+            .map(|it| {
+                json!(DynamicObject {
+                    types: types(),
+                    ..it
+                })
+            })
+            .collect())
+    }
+
+    async fn list_stored<K: Kind>(
+        &self,
+        api: Api<DynamicObject>,
+        selector: &str,
+    ) -> Result<Vec<DynamicObject>, StepError> {
+        let listed = api.list(&ListParams::default().labels(selector)).await;
+        listed
+            .map(|it| it.items)
+            .map_err(|error| self.step_error("list", &K::plural(&()), &error))
+    }
+
+    /// Creates an object and returns it as stored. An existing name or an invalid value is a
+    /// refusal, because nothing changed.
+    pub(crate) async fn create_new<K: Kind + Serialize>(&self, object: &K) -> Result<K, StepError> {
+        let created = self
             .api::<K>()
-            .list(&ListParams::default().labels(selector))
+            .create(&post_params(), &convert(object)?)
             .await;
-        let listed = listed.map_err(|error| self.error::<K>("list", "objects", &error))?;
-        listed.items.iter().map(convert).collect()
+        self.parse(&created.map_err(|error| {
+            let failure = self.error::<K>("create", &object.name_any(), &error);
+            if matches!(&error, kube::Error::Api(status) if matches!(status.code, 409 | 422)) {
+                StepError::refused(failure.to_string())
+            } else {
+                failure
+            }
+        })?)
     }
 
     /// An existing object is not an error: admission has passed, and the next pass reads the object.
@@ -165,7 +248,7 @@ impl Objects {
         let patched = self.api::<K>().patch(name, params, patch).await;
         patched
             .map(drop)
-            .map_err(|error| self.error::<K>("write", name, &error))
+            .map_err(|error| self.error::<K>("patch", name, &error))
     }
 
     /// Deletes the object with its UID as a precondition, unless it is already terminating.
@@ -201,6 +284,26 @@ impl Objects {
         Ok(())
     }
 
+    /// Gets a container's log, with the node's timestamp at the start of each line.
+    pub(crate) async fn log(
+        &self,
+        pod: &str,
+        container: &str,
+        options: LogOptions,
+    ) -> Result<String, StepError> {
+        let params = LogParams {
+            container: Some(container.to_owned()),
+            previous: options.previous,
+            since_seconds: options.since_seconds,
+            tail_lines: Some(options.max_lines),
+            timestamps: true,
+            ..LogParams::default()
+        };
+        let api: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
+        let read = api.logs(pod, &params).await;
+        read.map_err(|error| self.error::<Pod>("get logs of", pod, &error))
+    }
+
     fn api<K: Kind>(&self) -> Api<DynamicObject> {
         Api::namespaced_with(
             self.client.clone(),
@@ -209,9 +312,21 @@ impl Objects {
         )
     }
 
+    fn parse<K: Kind>(&self, stored: &DynamicObject) -> Result<K, StepError> {
+        serde_json::from_value(json!(stored)).map_err(|error| {
+            let (kind, name, namespace) = (K::kind(&()), stored.name_any(), &self.namespace);
+            let message =
+                format!("failed to parse {kind} {name} in namespace {namespace}: {error}");
+            PluginError::failed(message).into()
+        })
+    }
+
     fn error<K: Kind>(&self, verb: &str, name: &str, error: &kube::Error) -> StepError {
-        let target = NamespacedName::new(&self.namespace, name);
-        let described = api_error(&format!("{verb} {}", K::kind(&())), target, error);
+        self.step_error(&format!("{verb} {}", K::kind(&())), name, error)
+    }
+
+    fn step_error(&self, operation: &str, name: &str, error: &kube::Error) -> StepError {
+        let described = api_error(operation, NamespacedName::new(&self.namespace, name), error);
         if matches!(error, kube::Error::Api(it) if !matches!(it.code, 409 | 429 | 500..)) {
             StepError::Final(described)
         } else {

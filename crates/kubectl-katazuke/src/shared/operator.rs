@@ -1,9 +1,11 @@
 //! Finds the operator that manages a cluster.
 
+use k8s_openapi::api::apps::v1::Deployment;
 use manifests::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT};
 use serde_json::Value;
 
-use crate::shared::backend::{ALL_NAMESPACES, Backend, ResourceKind};
+use crate::shared::backend::Backend;
+use crate::shared::objects::{ALL_NAMESPACES, Objects};
 
 /// Selects the operator's Pods. Must match the labels in `deploy/`.
 pub(crate) const OPERATOR_SELECTOR: &str =
@@ -23,8 +25,10 @@ pub(crate) async fn resolve(
     if requested != OPERATOR_NAMESPACE {
         return requested.to_owned();
     }
-    let list =
-        |namespace| backend.list_objects(ResourceKind::Deployment, namespace, OPERATOR_SELECTOR);
+    let list = async |namespace| {
+        let objects = Objects::new(backend.client(), namespace);
+        objects.list_untyped::<Deployment>(OPERATOR_SELECTOR).await
+    };
     let deployments = match list(ALL_NAMESPACES).await {
         Ok(deployments) => deployments,
         // The user's permissions may be limited to some namespaces. If the operator is not found,

@@ -1,6 +1,8 @@
 //! Writes to standard output.
 
+use kube::ResourceExt;
 use serde::Serialize;
+use serde_json::{Value, json};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 
 use crate::shared::backend::Backend;
@@ -45,4 +47,10 @@ pub(crate) async fn write_and_flush(
     let failed = |error| PluginError::failed(format!("failed to write output: {error}"));
     out.write_all(bytes).await.map_err(failed)?;
     out.flush().await.map_err(failed)
+}
+
+/// An object for `-o json`, with no metadata but its name.
+pub(crate) fn spec_and_status(object: &(impl ResourceExt + Serialize)) -> Value {
+    let fields = json!(object);
+    json!({"name": object.name_any(), "spec": fields["spec"], "status": fields["status"]})
 }

@@ -3,14 +3,15 @@
 use api::MySQLCluster;
 use kube::ResourceExt;
 use manifests::labels::ADOPT_VOLUMES;
-use serde_json::Value;
+use serde::Serialize;
 use tokio::io::AsyncWrite;
 
 use crate::shared::backend::Backend;
 use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
 use crate::shared::invocation::Invocation;
-use crate::shared::output::{print_json, print_text};
+use crate::shared::objects::{Kind, Objects};
+use crate::shared::output::{print_json, print_text, spec_and_status};
 use crate::shared::text::printable;
 
 /// How many reads in a row may fail, which outlasts a restart of the API server.
@@ -22,14 +23,6 @@ pub(crate) enum Progress {
     Running(String),
     Succeeded(String),
     Failed(String),
-}
-
-/// A resource whose status reports an operation.
-pub(crate) trait Operation: ResourceExt<DynamicType = ()> {
-    fn progress(&self) -> Progress;
-
-    /// The output of `-o json`.
-    fn to_json(&self) -> Value;
 }
 
 /// Prints a progress message. With `-o json`, standard output is reserved for the result.
@@ -47,29 +40,18 @@ pub(crate) async fn print_progress(
     print_text(out, &format!("{message}\n")).await
 }
 
-/// Prints each new message until the operation ends. A failed operation is an error.
-pub(crate) async fn follow<K: Operation>(
-    invocation: &Invocation<'_>,
-    backend: &impl Backend,
-    out: &mut (dyn AsyncWrite + Unpin),
-    created: &K,
-    read: impl AsyncFn() -> Result<K, PluginError>,
-) -> Result<ExitStatus, PluginError> {
-    follow_with(invocation, backend, out, created, K::progress, read).await
-}
-
-/// Like [`follow`], for another operation on the same kind of object.
-pub(crate) async fn follow_with<K: Operation>(
+/// Prints each new message until the operation on `created` ends. A failed operation is an error.
+pub(crate) async fn follow<K: Kind + Serialize>(
     invocation: &Invocation<'_>,
     backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
     created: &K,
     progress: impl Fn(&K) -> Progress,
-    read: impl AsyncFn() -> Result<K, PluginError>,
 ) -> Result<ExitStatus, PluginError> {
+    let objects = invocation.objects(backend);
     let mut last_message = String::new();
     loop {
-        let current = poll(backend, created, &read).await?;
+        let current = poll(backend, &objects, created).await?;
         let result = match progress(&current) {
             Progress::Running(message) => {
                 if message != last_message {
@@ -85,25 +67,25 @@ pub(crate) async fn follow_with<K: Operation>(
             Progress::Failed(message) => Err(PluginError::failed(printable(&message))),
         };
         if invocation.is_json() {
-            print_json(out, &current.to_json()).await?;
+            print_json(out, &spec_and_status(&current)).await?;
         }
         return result;
     }
 }
 
 /// Waits, then reads the object. Another object with the same name counts as a deletion.
-async fn poll<K: Operation>(
+async fn poll<K: Kind>(
     backend: &impl Backend,
+    objects: &Objects,
     created: &K,
-    read: &impl AsyncFn() -> Result<K, PluginError>,
 ) -> Result<K, PluginError> {
     let object = format!("{} {}", K::kind(&()), created.name_any());
     let mut failures = 0;
     loop {
         backend.wait_before_poll().await;
-        match read().await {
-            Ok(current) if current.uid() == created.uid() => return Ok(current),
-            Err(error) if error.exit_status() != ExitStatus::NotFound => {
+        match objects.get::<K>(&created.name_any()).await {
+            Ok(Some(current)) if current.uid() == created.uid() => return Ok(current),
+            Err(error) => {
                 failures += 1;
                 if failures == READ_FAILURES_MAX {
                     return Err(PluginError::failed(format!(
@@ -111,7 +93,7 @@ async fn poll<K: Operation>(
                     )));
                 }
             }
-            Ok(_) | Err(_) => {
+            Ok(_) => {
                 let message = format!("{object} was deleted before it reported a result");
                 return Err(PluginError::failed(message));
             }

@@ -4,35 +4,29 @@ use api::MySQLCluster;
 use kube::ResourceExt;
 use manifests::names::conflicting_clusters;
 
-use crate::shared::backend::{Backend, NamespacedName};
 use crate::shared::error::PluginError;
-use crate::shared::exit::ExitStatus;
+use crate::shared::objects::Objects;
 
 pub(crate) const NAME_LENGTH_MAX: usize = 40;
 
 /// Refuses a name under which the restore could not start. The create request itself also fails
 /// if the cluster exists.
-pub(crate) async fn check_name_is_free(
-    backend: &impl Backend,
-    target: NamespacedName<'_>,
-) -> Result<(), PluginError> {
-    let name = target.name;
-    if find_cluster(backend, target).await?.is_some() {
+pub(crate) async fn check_name_is_free(objects: &Objects, name: &str) -> Result<(), PluginError> {
+    if objects.get::<MySQLCluster>(name).await?.is_some() {
         return Err(PluginError::refused(format!(
             "MySQLCluster {name} already exists; choose another name, or add --replace to replace \
              its data"
         )));
     }
     for (other, service) in conflicting_clusters(name) {
-        let other_ref = NamespacedName::new(target.namespace, &other);
-        if find_cluster(backend, other_ref).await?.is_some() {
+        if objects.get::<MySQLCluster>(&other).await?.is_some() {
             return Err(PluginError::refused(format!(
                 "{name} needs the Service {service}, which belongs to MySQLCluster {other}; \
                  choose another name"
             )));
         }
     }
-    let pvcs = backend.list_pvcs(target).await?;
+    let pvcs = objects.cluster_pvcs(name).await?;
     if pvcs.is_empty() {
         return Ok(());
     }
@@ -42,15 +36,4 @@ pub(crate) async fn check_name_is_free(
          choose another name, or delete them if you no longer need their data",
         pvcs.join(", ")
     )))
-}
-
-pub(crate) async fn find_cluster(
-    backend: &impl Backend,
-    target: NamespacedName<'_>,
-) -> Result<Option<MySQLCluster>, PluginError> {
-    match backend.get_cluster(target).await {
-        Ok(cluster) => Ok(Some(cluster)),
-        Err(error) if error.exit_status() == ExitStatus::NotFound => Ok(None),
-        Err(error) => Err(error),
-    }
 }

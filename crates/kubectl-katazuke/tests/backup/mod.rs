@@ -19,7 +19,7 @@ fn first_document(output: &str) -> Value {
 async fn dry_run(arguments: &str) -> (MySQLCluster, String) {
     let backend = FakeBackend::default();
     let (output, code) = run(&backend, &format!("restore {arguments} --dry-run -o json")).await;
-    assert_eq!((code, backend.created_clusters.borrow().len()), (0, 0));
+    assert_eq!((code, backend.server.api.writes().len()), (0, 0));
     let cluster = serde_json::from_value(first_document(&output)).unwrap();
     (cluster, output)
 }
@@ -118,7 +118,11 @@ async fn json_output_is_the_last_observed_state() {
 async fn backup_request_belongs_to_its_cluster() {
     let backend = FakeBackend::default();
     run(&backend, "backup create shop --no-wait").await;
-    let request = serde_json::to_value(&backend.created_backups.borrow()[0]).unwrap();
+    let request = backend
+        .server
+        .api
+        .get("mysqlbackups", "db", "shop-x7k2p")
+        .unwrap();
     assert_eq!(request["spec"], json!({"cluster": "shop"}));
     assert_eq!(
         request["metadata"]["ownerReferences"],
@@ -131,7 +135,7 @@ async fn backup_request_belongs_to_its_cluster() {
 async fn refused_commands_create_nothing() {
     let backend = FakeBackend::default();
     for (command, expected_code, reason) in [
-        ("backup create none", 4, "no cluster none"),
+        ("backup create none", 4, "none in namespace db: not found"),
         ("backup create kiosk", 3, "set spec.backup.store"),
         ("backup create depot", 3, "while it is paused"),
         ("backup list kiosk", 3, "set spec.backup.store"),
@@ -168,8 +172,8 @@ async fn refused_commands_create_nothing() {
         assert_eq!(code, expected_code, "{command}: {output}");
         assert!(output.contains(reason), "{command}: {output}");
     }
-    assert_eq!(*backend.created_backups.borrow(), []);
-    assert_eq!(*backend.created_clusters.borrow(), []);
+
+    assert_eq!(backend.server.api.writes(), [] as [String; 0]);
 }
 
 #[tokio::test]
@@ -189,7 +193,8 @@ async fn restore_creates_the_manifest_of_its_dry_run() {
         &format!("{arguments} --without-backups --no-wait"),
     )
     .await;
-    assert_eq!(backend.created_clusters.borrow()[0].spec, manifest.spec);
+    let created = backend.server.api.get("mysqlclusters", "db", "a").unwrap();
+    assert_eq!(created["spec"], json!(manifest.spec));
     assert_eq!((manifest.spec.replicas, manifest.spec.backup), (1, None));
     assert_eq!(
         json!(manifest.spec.restore),
@@ -286,5 +291,5 @@ async fn restore_across_an_upgrade_uses_the_image_of_the_backup() {
         assert_eq!(code, 3, "{output}");
         assert!(output.contains("--image"), "{output}");
     }
-    assert_eq!(*backend.created_clusters.borrow(), []);
+    assert_eq!(backend.server.api.writes(), [] as [String; 0]);
 }

@@ -1,5 +1,6 @@
 //! `backup delete-former`: what keeps a former cluster's backups.
 
+use fake_api::fault::{Call, Fault};
 use serde_json::{Value, json};
 
 use crate::fake_backend::FakeBackend;
@@ -8,19 +9,24 @@ use crate::run_command;
 const CONFIRMED: &str = "shop/old --yes --allow-recent";
 const DELETED: &str = "Deleted the backups";
 
+/// Without `cluster_wide`, the user may not list Jobs.
 async fn check(cluster_wide: Option<Vec<Value>>, arguments: &str, expected: &str) {
-    let backend = FakeBackend {
-        cluster_wide,
-        ..FakeBackend::default()
-    };
+    let backend = FakeBackend::default();
+    let server = &backend.server;
+    server.api.delete("mysqlclusters", "shop");
+    if let Some(objects) = &cluster_wide {
+        server.add(objects.clone());
+    } else {
+        let forbid = |call: &Call<'_>| (call.plural == "jobs").then_some(Fault::Reject(403));
+        server.api.set_faults(Some(Box::new(forbid)));
+    }
     let command = format!("kubectl katazuke backup delete-former {arguments} -n db");
     let (output, code) = run_command(&backend, &command).await;
     let calls = backend.searches.take().concat();
     let is_deleted = calls.contains("--confirm-unused --allow-recent");
     assert!(
         output.contains(expected),
-        "{arguments} {:?}: {output}",
-        backend.cluster_wide
+        "{arguments} {cluster_wide:?}: {output}"
     );
     assert_eq!(
         [is_deleted, code == 0],
@@ -33,6 +39,10 @@ fn object(kind: &str, name: &str, fields: &str) -> Vec<Value> {
     let mut object: Value =
         serde_yaml_ng::from_str(&format!("{{kind: {kind}, {fields}}}")).unwrap();
     let (namespace, name) = name.split_once('/').unwrap();
+    object["apiVersion"] = json!(match kind {
+        "Job" => "batch/v1",
+        _ => "mysql.katazuke.dev/v1alpha1",
+    });
     object["metadata"]["namespace"] = json!(namespace);
     object["metadata"]["name"] = json!(name);
     vec![object]

@@ -4,7 +4,6 @@ use api::{BackupPhase, MySQLBackup, MySQLBackupSpec, MySQLCluster, VerificationR
 use clap::Args;
 use kube::core::ObjectMeta;
 use kube::{Resource, ResourceExt};
-use serde_json::{Value, json};
 use tokio::io::AsyncWrite;
 
 use crate::shared::backend::Backend;
@@ -12,8 +11,8 @@ use crate::shared::backups::backup_spec;
 use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
 use crate::shared::invocation::Invocation;
-use crate::shared::output::print_json;
-use crate::shared::progress::{Operation, Progress, follow, print_progress};
+use crate::shared::output::{print_json, spec_and_status};
+use crate::shared::progress::{Progress, follow, print_progress};
 
 /// Arguments of `backup create`.
 #[derive(Debug, Args)]
@@ -34,26 +33,25 @@ pub(super) async fn run(
     out: &mut (dyn AsyncWrite + Unpin),
     args: &BackupCreateArgs,
 ) -> Result<ExitStatus, PluginError> {
-    let target = invocation.object_ref(&args.cluster);
-    let cluster = backend.get_cluster(target).await?;
+    let objects = invocation.objects(backend);
+    let cluster = objects.require_cluster(&args.cluster).await?;
     let request = build_request(&cluster, args.name.as_deref())?;
-    let created = backend.create_backup(&request).await?;
+    let created = objects.create_new(&request).await?;
     let name = created.name_any();
     let message = format!(
         "Created MySQLBackup {name}. Check progress: kubectl katazuke backup list {} \
          {}",
-        target.name,
+        args.cluster,
         invocation.target_options()
     );
     print_progress(invocation, backend, out, &message).await?;
     if args.no_wait {
         if invocation.is_json() {
-            print_json(out, &created.to_json()).await?;
+            print_json(out, &spec_and_status(&created)).await?;
         }
         return Ok(ExitStatus::Success);
     }
-    let read = async || backend.get_backup(invocation.object_ref(&name)).await;
-    follow(invocation, backend, out, &created, read).await
+    follow(invocation, backend, out, &created, progress).await
 }
 
 /// Refuses a backup that would stay Pending until someone edits the cluster.
@@ -86,32 +84,24 @@ fn build_request(cluster: &MySQLCluster, name: Option<&str>) -> Result<MySQLBack
     })
 }
 
-impl Operation for MySQLBackup {
-    fn progress(&self) -> Progress {
-        let Some(status) = &self.status else {
-            return Progress::Running("Waiting for the operator.".to_owned());
-        };
-        let name = self.name_any();
-        let message = status
-            .message
-            .clone()
-            .unwrap_or_else(|| format!("The phase is {}.", status.phase));
-        let verification = status.verification.as_ref().map(|it| it.result);
-        match status.phase {
-            BackupPhase::Pending | BackupPhase::Running => Progress::Running(message),
-            BackupPhase::Succeeded if verification == Some(VerificationResult::Failed) => {
-                Progress::Failed(format!(
-                    "MySQLBackup {name} may not be restorable. {message}"
-                ))
-            }
-            BackupPhase::Succeeded => Progress::Succeeded(message),
-            BackupPhase::Failed => {
-                Progress::Failed(format!("MySQLBackup {name} failed. {message}"))
-            }
+fn progress(backup: &MySQLBackup) -> Progress {
+    let Some(status) = &backup.status else {
+        return Progress::Running("Waiting for the operator.".to_owned());
+    };
+    let name = backup.name_any();
+    let message = status
+        .message
+        .clone()
+        .unwrap_or_else(|| format!("The phase is {}.", status.phase));
+    let verification = status.verification.as_ref().map(|it| it.result);
+    match status.phase {
+        BackupPhase::Pending | BackupPhase::Running => Progress::Running(message),
+        BackupPhase::Succeeded if verification == Some(VerificationResult::Failed) => {
+            Progress::Failed(format!(
+                "MySQLBackup {name} may not be restorable. {message}"
+            ))
         }
-    }
-
-    fn to_json(&self) -> Value {
-        json!({"name": self.name_any(), "spec": self.spec, "status": self.status})
+        BackupPhase::Succeeded => Progress::Succeeded(message),
+        BackupPhase::Failed => Progress::Failed(format!("MySQLBackup {name} failed. {message}")),
     }
 }

@@ -1,7 +1,9 @@
 //! `backup list-former` and `backup delete-former`. The plugin checks the objects in Kubernetes, and
 //! the deleting process checks the time of the last write.
 
+use api::MySQLCluster;
 use clap::Args;
+use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::jiff::Timestamp;
 use serde::Serialize;
 use serde_json::Value;
@@ -10,10 +12,11 @@ use wire::backup::StoreUsage;
 
 use super::references::{ClusterId, current_use, successor, text};
 use crate::shared::archiver::{Archiver, EXIT_USAGE, StoreArgs};
-use crate::shared::backend::{ALL_NAMESPACES, Backend, ResourceKind};
+use crate::shared::backend::Backend;
 use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
 use crate::shared::invocation::Invocation;
+use crate::shared::objects::{ALL_NAMESPACES, Objects};
 use crate::shared::output::{print_json, print_text};
 use crate::shared::text::{format_size, format_table, or_dash, printable};
 
@@ -71,9 +74,8 @@ pub(super) async fn list(
     } else {
         &invocation.namespace
     };
-    let clusters = backend
-        .list_objects(ResourceKind::Cluster, namespace, "")
-        .await?;
+    let objects = Objects::new(backend.client(), namespace);
+    let clusters = objects.list_untyped::<MySQLCluster>("").await?;
     let scope = name.map_or_else(|| namespace.to_owned(), |it| format!("{namespace}/{it}"));
     // Measuring an existing cluster would take hundreds of requests.
     let uids: Vec<&str> = clusters
@@ -156,10 +158,12 @@ async fn require_unused(
     } else {
         ALL_NAMESPACES
     };
-    let list = |kind| backend.list_objects(kind, namespace, "");
-    let (clusters, jobs) =
-        tokio::try_join!(list(ResourceKind::Cluster), list(ResourceKind::Job))
-            .map_err(|error| refuse(&format!("cannot rule out a running restore: {error}")))?;
+    let objects = Objects::new(backend.client(), namespace);
+    let (clusters, jobs) = tokio::try_join!(
+        objects.list_untyped::<MySQLCluster>(""),
+        objects.list_untyped::<Job>("")
+    )
+    .map_err(|error| refuse(&format!("cannot rule out a running restore: {error}")))?;
     if let Some(reason) = current_use(id, &clusters, &jobs) {
         return Err(refuse(&reason));
     }

@@ -16,8 +16,7 @@ use crate::shared::cluster::find_condition;
 use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
 use crate::shared::invocation::Invocation;
-use crate::shared::output::{print_json, print_text};
-use crate::shared::progress::Operation;
+use crate::shared::output::{print_json, print_text, spec_and_status};
 use crate::shared::text::{format_size, format_table, or_dash, printable};
 
 /// The operator lists at most this many backups in the status.
@@ -29,16 +28,17 @@ pub(super) async fn run(
     out: &mut (dyn AsyncWrite + Unpin),
     cluster: &str,
 ) -> Result<ExitStatus, PluginError> {
-    let cluster = backend.get_cluster(invocation.object_ref(cluster)).await?;
+    let objects = invocation.objects(backend);
+    let cluster = objects.require_cluster(cluster).await?;
     let spec = backup_spec(&cluster)?;
-    let mut requests = backend.list_backups(&invocation.namespace).await?;
+    let mut requests = objects.list::<MySQLBackup>("").await?;
     requests.retain(|request| is_unfinished_or_failed(request, &cluster));
     requests.sort_by_key(|it| std::cmp::Reverse((it.creation_timestamp(), it.name_any())));
     let status = cluster.status.as_ref().and_then(|it| it.backup.as_ref());
     let estimate = status.and_then(|it| it.restore_estimate.as_deref());
     let encryption = status.and_then(|it| it.encryption.as_ref());
     if invocation.is_json() {
-        let requests: Vec<Value> = requests.iter().map(Operation::to_json).collect();
+        let requests: Vec<Value> = requests.iter().map(spec_and_status).collect();
         let mut list = json!({
             "store": spec.store.url,
             "restorableFrom": restorable_from(&cluster),

@@ -1,5 +1,6 @@
 //! `backup search`: runs `katazuke backup search` in an archiver's container.
 
+use api::MySQLCluster;
 use clap::Args;
 use kube::ResourceExt;
 use recovery::search::{Filter, Message, Report};
@@ -121,15 +122,13 @@ async fn find_archiver(
     backend: &impl Backend,
     name: &str,
 ) -> Result<Archiver, PluginError> {
-    let cluster = match backend.get_cluster(invocation.object_ref(name)).await {
-        Err(error) if error.exit_status() == ExitStatus::NotFound => {
-            return Err(PluginError::not_found(format!(
-                "MySQLCluster {name} not found in namespace {}; check the name, give a former \
-                 cluster as NAME/UID, {ALTERNATIVE}",
-                invocation.namespace
-            )));
-        }
-        other => other?,
+    let objects = invocation.objects(backend);
+    let Some(cluster) = objects.get::<MySQLCluster>(name).await? else {
+        return Err(PluginError::not_found(format!(
+            "MySQLCluster {name} not found in namespace {}; check the name, give a former \
+             cluster as NAME/UID, {ALTERNATIVE}",
+            invocation.namespace
+        )));
     };
     backup_spec(&cluster)?;
     let uid = cluster.uid().unwrap_or_default();
@@ -200,7 +199,7 @@ async fn suggest_name(invocation: &Invocation<'_>, backend: &impl Backend, sourc
     let mut name = String::new();
     for attempt in 1..=NAME_ATTEMPTS_MAX {
         name = restored_name(source, attempt);
-        let checked = check_name_is_free(backend, invocation.object_ref(&name)).await;
+        let checked = check_name_is_free(&invocation.objects(backend), &name).await;
         if !checked.is_err_and(|it| it.exit_status() == ExitStatus::Refused) {
             break;
         }

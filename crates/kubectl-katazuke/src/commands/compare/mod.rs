@@ -46,7 +46,7 @@ pub(crate) async fn run(
     if let Some(instance) = &args.trust {
         return trust::run(invocation, backend, out, cluster, instance, args.yes).await;
     }
-    let resource = backend.get_cluster(invocation.object_ref(cluster)).await?;
+    let resource = invocation.objects(backend).require_cluster(cluster).await?;
     let primary = find_primary(&resource, args).map_err(PluginError::refused)?;
     let others = if args.instances { "replicas" } else { "source" };
     let message = format!("Comparing {primary} with its {others}.");

@@ -1,5 +1,6 @@
 //! `compare --trust`: sets the annotation that declares the rows of one instance correct.
 
+use api::MySQLCluster;
 use serde_json::json;
 use tokio::io::AsyncWrite;
 
@@ -21,9 +22,9 @@ pub(super) async fn run(
     instance: &str,
     yes: bool,
 ) -> Result<ExitStatus, PluginError> {
-    let target = invocation.object_ref(cluster);
+    let objects = invocation.objects(backend);
     let options = invocation.target_options();
-    let resource = backend.get_cluster(target).await?;
+    let resource = objects.require_cluster(cluster).await?;
     let found = find_instance(&resource, instance)?;
     if find_condition(&resource, api::INSTANCES_EQUAL).is_none_or(|it| it.status != "False") {
         return Err(PluginError::refused(format!(
@@ -31,7 +32,7 @@ pub(super) async fn run(
              run: kubectl katazuke compare {cluster} --instances {options}"
         )));
     }
-    let uid = find_pvc_uid(backend, target, found, "trust").await?;
+    let uid = find_pvc_uid(&objects, cluster, found, "trust").await?;
     let message = format!(
         "This declares the rows of {instance} correct, so that the instances that differ can be \
          re-cloned from it.\nWarning: rows that exist only on those instances are permanently \
@@ -46,7 +47,7 @@ pub(super) async fn run(
     let id = backend.now().as_millisecond();
     let value = format!("instance={instance} volume={uid} id={id}");
     let patch = json!({"metadata": {"annotations": {TRUST_ANNOTATION: value}}});
-    backend.patch_cluster(target, &patch).await?;
+    objects.merge::<MySQLCluster>(cluster, patch).await?;
     let message =
         format!("Requested. Check progress: kubectl katazuke status {cluster} {options}\n");
     print_text(out, &message).await?;

@@ -24,7 +24,7 @@ pub(super) async fn run(
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(cluster);
     // Warn in case the name is mistyped.
-    if let Err(error) = backend.get_cluster(target).await {
+    if let Err(error) = invocation.objects(backend).require_cluster(cluster).await {
         backend.warn(&format!("{error}; printing its RBAC objects anyway"));
     }
     let namespace = target.namespace;

@@ -10,13 +10,13 @@ use api::{GameDayRun, RunPhase};
 use clap::Subcommand;
 use kube::ResourceExt;
 use manifests::OPERATOR_NAMESPACE;
-use serde_json::{Value, json};
 use tokio::io::AsyncWrite;
 
 use crate::shared::backend::Backend;
 use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
 use crate::shared::invocation::Invocation;
+use crate::shared::objects::{Kind, Objects};
 
 /// Subcommands of `gameday`.
 #[derive(Debug, Subcommand)]
@@ -78,11 +78,6 @@ pub(crate) async fn run(
     }
 }
 
-/// Returns a run's name, spec and status, without the other metadata.
-fn run_to_json(run: &GameDayRun) -> Value {
-    json!({"name": run.name_any(), "spec": run.spec, "status": run.status})
-}
-
 /// Whether `name` identifies this run or its GameDay.
 fn matches_name(run: &GameDayRun, name: &str) -> bool {
     run.name_any() == name || run.spec.game_day.as_deref() == Some(name)
@@ -97,4 +92,21 @@ fn run_not_found(namespace: &str, name: &str) -> PluginError {
 fn is_active(run: &GameDayRun) -> bool {
     let phase = run.status.as_ref().map(|status| status.phase);
     phase != Some(RunPhase::Finished)
+}
+
+/// A 404 response to a list request means that the CRD is not installed.
+async fn list<K: Kind>(objects: &Objects) -> Result<Vec<K>, PluginError> {
+    match objects.list("").await.map_err(PluginError::from) {
+        Err(error) if error.exit_status() == ExitStatus::NotFound => Err(PluginError::not_found(
+            "the game day CRDs are not installed; see docs/guide/game-days-install.md",
+        )),
+        result => result,
+    }
+}
+
+/// Oldest first.
+async fn list_runs(objects: &Objects) -> Result<Vec<GameDayRun>, PluginError> {
+    let mut runs = list::<GameDayRun>(objects).await?;
+    runs.sort_by_key(|run| (run.creation_timestamp(), run.name_any()));
+    Ok(runs)
 }

@@ -5,12 +5,12 @@ use kube::ResourceExt;
 use serde_json::json;
 use tokio::io::AsyncWrite;
 
-use super::{matches_name, run_not_found, run_to_json};
+use super::{list_runs, matches_name, run_not_found};
 use crate::shared::backend::Backend;
 use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
 use crate::shared::invocation::Invocation;
-use crate::shared::output::{print_json, print_operator_text};
+use crate::shared::output::{print_json, print_operator_text, spec_and_status};
 
 pub(super) async fn run(
     invocation: &Invocation<'_>,
@@ -23,12 +23,12 @@ pub(super) async fn run(
         return Err(PluginError::refused("--html needs a file name"));
     }
     let namespace = invocation.namespace.as_str();
-    let runs = backend.list_runs(namespace).await?;
+    let runs = list_runs(&invocation.objects(backend)).await?;
     let last = runs.iter().rfind(|run| matches_name(run, name));
     let run = last.ok_or_else(|| run_not_found(namespace, name))?;
     let name = run.name_any();
     let status = run.status.clone().unwrap_or_default();
-    let mut json = run_to_json(run);
+    let mut json = spec_and_status(run);
     let text = if let Some(file) = html_file {
         let report = HtmlReport::of_run(&name, &run.spec, &status);
         create_html_file(backend, file, &report)?;

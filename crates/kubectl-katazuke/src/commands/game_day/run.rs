@@ -8,12 +8,12 @@ use kube::core::ObjectMeta;
 use kube::{Resource, ResourceExt};
 use tokio::io::AsyncWrite;
 
-use super::run_to_json;
+use super::list;
 use crate::shared::backend::Backend;
 use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
 use crate::shared::invocation::Invocation;
-use crate::shared::output::{print_json, print_text};
+use crate::shared::output::{print_json, print_text, spec_and_status};
 
 pub(super) async fn run(
     invocation: &Invocation<'_>,
@@ -24,7 +24,8 @@ pub(super) async fn run(
     seed: Option<i64>,
 ) -> Result<ExitStatus, PluginError> {
     let namespace = invocation.namespace.as_str();
-    let game_days = backend.list_game_days(namespace).await?;
+    let objects = invocation.objects(backend);
+    let game_days = list::<GameDay>(&objects).await?;
     let Some(game_day) = game_days
         .iter()
         .find(|candidate| candidate.name_any() == name)
@@ -39,13 +40,13 @@ pub(super) async fn run(
         owner_references: game_day.controller_owner_ref(&()).map(|owner| vec![owner]),
         ..ObjectMeta::default()
     };
-    let created = backend.create_run(&run).await?;
+    let created = objects.create_new(&run).await?;
     // Only warn: the condition may be stale, and the run checks its preconditions again.
     if let Some(reason) = refusal_reason(game_day) {
         backend.warn(&format!("Warning: GameDay {name} is not ready: {reason}"));
     }
     if invocation.is_json() {
-        print_json(out, &run_to_json(&created)).await?;
+        print_json(out, &spec_and_status(&created)).await?;
         return Ok(ExitStatus::Success);
     }
     let run = created.name_any();

@@ -1,9 +1,11 @@
 //! `gameday stop`: sets `spec.stop` on active runs. The name is optional for use in emergencies.
 
+use api::GameDayRun;
 use kube::ResourceExt;
+use serde_json::json;
 use tokio::io::AsyncWrite;
 
-use super::{is_active, matches_name, run_not_found};
+use super::{is_active, list_runs, matches_name, run_not_found};
 use crate::shared::backend::Backend;
 use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
@@ -17,7 +19,8 @@ pub(super) async fn run(
     name: Option<&str>,
 ) -> Result<ExitStatus, PluginError> {
     let namespace = invocation.namespace.as_str();
-    let runs = backend.list_runs(namespace).await?;
+    let objects = invocation.objects(backend);
+    let runs = list_runs(&objects).await?;
     let matching = runs
         .iter()
         .filter(|run| name.is_none_or(|name| matches_name(run, name)));
@@ -37,10 +40,11 @@ pub(super) async fn run(
     }
     let options = invocation.target_options();
     for run in active {
-        if !run.spec.stop {
-            backend.stop_run(run).await?;
-        }
         let name = run.name_any();
+        if !run.spec.stop {
+            let patch = json!({"metadata": {"uid": run.uid()}, "spec": {"stop": true}});
+            objects.merge::<GameDayRun>(&name, patch).await?;
+        }
         let cluster = &run.spec.run.cluster;
         let message = format!(
             "Stop requested for {name}: its faults in {cluster} will be reverted. View the \

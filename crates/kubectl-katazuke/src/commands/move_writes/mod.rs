@@ -161,7 +161,7 @@ impl<B: Backend> Run<'_, B> {
                     failures += 1;
                     self.backend.wait_before_poll().await;
                 }
-                Err(StepError::Transient(error) | StepError::Final(error)) => return Err(error),
+                Err(error) => return Err(error.into()),
             }
         }
     }

@@ -58,7 +58,7 @@ pub(crate) async fn run(
     args: &RecoverArgs,
 ) -> Result<ExitStatus, PluginError> {
     let name = &args.cluster;
-    let cluster = backend.get_cluster(invocation.object_ref(name)).await?;
+    let cluster = invocation.objects(backend).require_cluster(name).await?;
     if is_standby(&cluster) {
         return Err(PluginError::refused(format!(
             "{name} is a standby and accepts no writes; recover the rows on its source"

@@ -53,10 +53,8 @@ impl<'a, B: Backend> PrimaryPod<'a, B> {
 
     async fn name(&self) -> Result<String, PluginError> {
         let name = self.cluster.name_any();
-        let current = self
-            .backend
-            .get_cluster(self.invocation.object_ref(&name))
-            .await?;
+        let objects = self.invocation.objects(self.backend);
+        let current = objects.require_cluster(&name).await?;
         if current.uid() != self.cluster.uid() {
             return Err(PluginError::failed(format!("{name} has been replaced")));
         }

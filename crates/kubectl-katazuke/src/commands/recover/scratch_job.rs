@@ -33,7 +33,7 @@ impl<'a, B: Backend> ScratchJob<'a, B> {
         Self {
             primary,
             args,
-            objects: Objects::new(primary.backend.client(), &primary.invocation.namespace),
+            objects: primary.invocation.objects(primary.backend),
             name: names::recovery_job(&args.cluster, &recovery_id(&args.gtid.to_string())),
         }
     }
@@ -58,7 +58,7 @@ impl<'a, B: Backend> ScratchJob<'a, B> {
                 }
                 Ok(JobState::Failed(cause)) => return Err(self.fail(&cause).await),
                 Err(error) if error.is_retried(failures, self.primary.backend) => {}
-                Err(StepError::Transient(error) | StepError::Final(error)) => return Err(error),
+                Err(error) => return Err(error.into()),
             }
             self.primary.backend.wait_before_poll().await;
         }
@@ -176,7 +176,7 @@ impl<'a, B: Backend> ScratchJob<'a, B> {
                 Some(_) | None => Ok(()),
             }
         };
-        if let Err(StepError::Transient(error) | StepError::Final(error)) = deleted.await {
+        if let Err(error) = deleted.await {
             self.primary.show(&format!(
                 "The scratch volume stays until its Job expires: {error}"
             ));

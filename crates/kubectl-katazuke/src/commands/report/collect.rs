@@ -1,19 +1,26 @@
 //! Collects and redacts the files of a support bundle. A failed read is recorded and collection
 //! continues. Secret names come from Pod volumes; the Secrets themselves are not read.
 
+use std::fmt::Display;
+
+use api::MySQLCluster;
+use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Service};
 use k8s_openapi::api::events::v1::Event;
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use serde_json::{Value, json};
 use wire::layout;
 
 use super::{SupportBundle, redact};
-use crate::shared::backend::{Backend, ContainerRef, LogOptions, NamespacedName, ResourceKind};
-use crate::shared::error::PluginError;
+use crate::shared::backend::{Backend, ContainerRef, NamespacedName};
+use crate::shared::connection::describe_failure;
 use crate::shared::events::{format_timeline, is_cluster_event};
 use crate::shared::explanation::query_text;
 use crate::shared::invocation::Invocation;
 use crate::shared::log_line::LogLine;
 use crate::shared::mysqld::mysqld_container;
-use crate::shared::objects::object_name;
+use crate::shared::objects::{LogOptions, Objects, StepError, object_name};
 use crate::shared::operator::{OPERATOR_CONTAINER, OPERATOR_SELECTOR, resolve};
 
 /// The limit per container log.
@@ -28,12 +35,13 @@ pub(super) async fn collect_bundle(
     let mut bundle = SupportBundle::default();
     let target = invocation.object_ref(cluster);
     let operator_namespace = &resolve(backend, target.namespace, operator_namespace).await;
-    let server = bundle.ok_or_record_missing("versions.json", backend.server_version().await);
+    let server = bundle.ok_or_record_missing("versions.json", server_version(backend).await);
     let versions = json!({"kubectlKatazuke": env!("CARGO_PKG_VERSION"), "kubernetes": server});
     bundle.add_json("versions.json", &versions);
-    let pods = collect_cluster_objects(backend, &mut bundle, target).await;
+    let objects = invocation.objects(backend);
+    let pods = collect_cluster_objects(&objects, &mut bundle, cluster).await;
     let operators = collect_operator_objects(backend, &mut bundle, operator_namespace).await;
-    collect_events(backend, &mut bundle, target).await;
+    collect_events(&objects, &mut bundle, cluster).await;
     let explanation = query_text(backend, target, operator_namespace).await;
     if let Some(text) = bundle.ok_or_record_missing("explain.txt", explanation) {
         bundle.add_text("explain.txt", redact::redact_text(&text));
@@ -50,37 +58,36 @@ pub(super) async fn collect_bundle(
     bundle
 }
 
+async fn server_version(backend: &impl Backend) -> Result<String, String> {
+    let version = backend.client().apiserver_version().await;
+    version.map(|it| it.git_version).map_err(|error| {
+        let cause = describe_failure(&error);
+        format!("failed to get the API server version: {cause}")
+    })
+}
+
 /// Collects the MySQLCluster and its dependent objects. Returns the instance Pods.
 async fn collect_cluster_objects(
-    backend: &impl Backend,
+    objects: &Objects,
     bundle: &mut SupportBundle,
-    target: NamespacedName<'_>,
+    cluster: &str,
 ) -> Vec<Value> {
-    let owned = format!("{}={}", manifests::labels::CLUSTER, target.name);
-    let instances = manifests::labels::pod_selector_string(target.name);
-    let queries = [
-        ("cluster.json", ResourceKind::Cluster, ""),
-        ("pods.json", ResourceKind::Pod, instances.as_str()),
-        ("claims.json", ResourceKind::Pvc, &owned),
-        ("services.json", ResourceKind::Service, &owned),
-        ("configmaps.json", ResourceKind::ConfigMap, &owned),
-        ("budgets.json", ResourceKind::PodDisruptionBudget, &owned),
-    ];
-    let mut pods = Vec::new();
-    for (file, kind, selector) in queries {
-        let listed = backend.list_objects(kind, target.namespace, selector).await;
-        let Some(mut found) = bundle.ok_or_record_missing(file, listed) else {
-            continue;
-        };
-        if kind == ResourceKind::Cluster {
-            found.retain(|resource| object_name(resource) == target.name);
-        }
-        found.sort_by_key(object_name);
-        bundle.add_json(file, &json!(found));
-        if kind == ResourceKind::Pod {
-            pods = found;
-        }
+    let owned = &format!("{}={cluster}", manifests::labels::CLUSTER);
+    let instances = &manifests::labels::pod_selector_string(cluster);
+    let mut clusters = objects.list_untyped::<MySQLCluster>("").await;
+    if let Ok(all) = &mut clusters {
+        all.retain(|it| object_name(it) == cluster);
     }
+    bundle.add_list("cluster.json", clusters);
+    let pods = bundle.add_list("pods.json", objects.list_untyped::<Pod>(instances).await);
+    let pvcs = objects.list_untyped::<PersistentVolumeClaim>(owned).await;
+    bundle.add_list("claims.json", pvcs);
+    let services = objects.list_untyped::<Service>(owned).await;
+    bundle.add_list("services.json", services);
+    let config_maps = objects.list_untyped::<ConfigMap>(owned).await;
+    bundle.add_list("configmaps.json", config_maps);
+    let budgets = objects.list_untyped::<PodDisruptionBudget>(owned).await;
+    bundle.add_list("budgets.json", budgets);
     pods
 }
 
@@ -90,41 +97,25 @@ async fn collect_operator_objects(
     bundle: &mut SupportBundle,
     namespace: &str,
 ) -> Vec<Value> {
-    let mut pods = Vec::new();
-    for (file, kind, selector) in [
-        (
-            "operator/deployments.json",
-            ResourceKind::Deployment,
-            OPERATOR_SELECTOR,
-        ),
-        ("operator/pods.json", ResourceKind::Pod, OPERATOR_SELECTOR),
-        ("operator/leases.json", ResourceKind::Lease, ""),
-    ] {
-        let listed = backend.list_objects(kind, namespace, selector).await;
-        let Some(found) = bundle.ok_or_record_missing(file, listed) else {
-            continue;
-        };
-        bundle.add_json(file, &json!(found));
-        if kind == ResourceKind::Pod {
-            pods = found;
-        }
-    }
+    let objects = Objects::new(backend.client(), namespace);
+    let deployments = objects.list_untyped::<Deployment>(OPERATOR_SELECTOR).await;
+    bundle.add_list("operator/deployments.json", deployments);
+    let pods = objects.list_untyped::<Pod>(OPERATOR_SELECTOR).await;
+    let pods = bundle.add_list("operator/pods.json", pods);
+    let leases = objects.list_untyped::<Lease>("").await;
+    bundle.add_list("operator/leases.json", leases);
     pods
 }
 
-async fn collect_events(
-    backend: &impl Backend,
-    bundle: &mut SupportBundle,
-    target: NamespacedName<'_>,
-) {
-    let listed = backend.list_events(target).await;
+async fn collect_events(objects: &Objects, bundle: &mut SupportBundle, cluster: &str) {
+    let listed = objects.list::<Event>("").await;
     let Some(events) = bundle.ok_or_record_missing("events.json", listed) else {
         return;
     };
-    let about = |event: &&Event| is_cluster_event(event, target.name);
+    let about = |event: &&Event| is_cluster_event(event, cluster);
     let cluster_events: Vec<&Event> = events.iter().filter(about).collect();
     bundle.add_json("events.json", &json!(cluster_events));
-    let rendered = format_timeline(&events, target.name);
+    let rendered = format_timeline(&events, cluster);
     bundle.add_text("timeline.txt", redact::redact_text(&rendered));
 }
 
@@ -167,7 +158,8 @@ async fn collect_logs(
             since_seconds: None,
             max_lines: MAX_LOG_LINES,
         };
-        let log = backend.get_log(container, options).await;
+        let objects = Objects::new(backend.client(), container.namespace);
+        let log = objects.log(container.pod, container.name, options).await;
         if let Some(text) = bundle.ok_or_record_missing(&file, log) {
             let lines = text
                 .lines()
@@ -237,11 +229,21 @@ impl SupportBundle {
     fn ok_or_record_missing<T>(
         &mut self,
         file: &str,
-        response: Result<T, PluginError>,
+        response: Result<T, impl Display>,
     ) -> Option<T> {
         response
             .inspect_err(|error| self.missing.push((file.to_owned(), error.to_string())))
             .ok()
+    }
+
+    /// Adds the objects sorted by name, and returns them.
+    fn add_list(&mut self, file: &str, listed: Result<Vec<Value>, StepError>) -> Vec<Value> {
+        let Some(mut found) = self.ok_or_record_missing(file, listed) else {
+            return Vec::new();
+        };
+        found.sort_by_key(object_name);
+        self.add_json(file, &json!(found));
+        found
     }
 
     fn add_json(&mut self, file: &str, value: &Value) {

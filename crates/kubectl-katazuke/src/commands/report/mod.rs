@@ -6,12 +6,13 @@ mod redact;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use api::MySQLCluster;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde::Serialize;
 use tokio::io::AsyncWrite;
 
-use crate::shared::backend::{Backend, ResourceKind};
+use crate::shared::backend::Backend;
 use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
 use crate::shared::invocation::Invocation;
@@ -60,16 +61,14 @@ pub(crate) async fn run(
     to: Option<&str>,
     operator_namespace: &str,
 ) -> Result<ExitStatus, PluginError> {
-    let target = invocation.object_ref(cluster);
+    let objects = invocation.objects(backend);
     // Read untyped, so that a resource that fails to deserialize can still be reported.
-    let resources = backend
-        .list_objects(ResourceKind::Cluster, target.namespace, "")
-        .await?;
+    let resources = objects.list_untyped::<MySQLCluster>("").await?;
     if !resources
         .iter()
         .any(|resource| object_name(resource) == cluster)
     {
-        let namespace = target.namespace;
+        let namespace = &invocation.namespace;
         return Err(PluginError::not_found(format!(
             "MySQLCluster {cluster} not found in namespace {namespace}"
         )));

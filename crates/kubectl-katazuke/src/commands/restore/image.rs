@@ -1,13 +1,14 @@
 //! Selects the image of the new cluster. A backup can be restored only with its own release series,
 //! which after an upgrade is not that of the source.
 
-use api::{BackupSeries, MySQLCluster, MySQLClusterSpec, RestoreSpec, image_series};
+use api::{BackupSeries, MySQLBackup, MySQLCluster, MySQLClusterSpec, RestoreSpec, image_series};
 use k8s_openapi::jiff::Timestamp;
 use k8s_openapi::jiff::civil::DateTime;
 use kube::ResourceExt;
 
 use crate::shared::backend::Backend;
 use crate::shared::error::PluginError;
+use crate::shared::objects::Objects;
 use crate::shared::text::printable;
 
 /// The start of a backup ID, by which IDs sort.
@@ -108,8 +109,9 @@ async fn find_id(backend: &impl Backend, source: &MySQLCluster, backup: &str) ->
     if let Some(stored) = newest.iter().find(|it| it.name == backup) {
         return Some(stored.id.clone());
     }
+    let objects = Objects::new(backend.client(), &source.namespace()?);
     // Without the permission to list them, the user is asked for the image.
-    let records = backend.list_backups(&source.namespace()?).await.ok()?;
+    let records = objects.list::<MySQLBackup>("").await.ok()?;
     let status = records
         .into_iter()
         .find(|it| it.name_any() == backup)?

@@ -10,7 +10,6 @@ mod target;
 use api::{MySQLCluster, RESTORED, RestorePhase};
 use clap::Args;
 use kube::ResourceExt;
-use serde_json::{Value, json};
 use tokio::io::AsyncWrite;
 
 use crate::shared::backend::Backend;
@@ -18,9 +17,9 @@ use crate::shared::cluster::{find_condition, is_ready};
 use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
 use crate::shared::invocation::Invocation;
-use crate::shared::output::{print_json, print_text};
-use crate::shared::progress::{Operation, Progress, follow, print_progress};
-use crate::shared::restore_name::{check_name_is_free, find_cluster};
+use crate::shared::output::{print_json, print_text, spec_and_status};
+use crate::shared::progress::{Progress, follow, print_progress};
+use crate::shared::restore_name::check_name_is_free;
 
 /// The operator retries indefinitely. The plugin stops waiting after this many failed Jobs.
 const FAILED_JOBS_MAX: u32 = 3;
@@ -92,7 +91,8 @@ pub(crate) async fn run(
         let request = replace::Request::new(args, from, restore_target)?;
         return Box::pin(replace::run(invocation, backend, out, args, request)).await;
     }
-    let Some(source) = find_cluster(backend, invocation.object_ref(from.name)).await? else {
+    let objects = invocation.objects(backend);
+    let Some(source) = objects.get::<MySQLCluster>(from.name).await? else {
         return Err(PluginError::not_found(format!(
             "MySQLCluster {} not found in namespace {}; to restore a deleted cluster, apply a \
              manifest with spec.restore (docs/guide/restore.md)",
@@ -120,10 +120,10 @@ pub(crate) async fn run(
         }
         return Ok(ExitStatus::Success);
     }
-    let target = invocation.object_ref(&args.name);
-    check_name_is_free(backend, target).await?;
-    let created = backend.create_cluster(&cluster).await?;
-    let name = target.name;
+    let name = &args.name;
+    check_name_is_free(&objects, name).await?;
+    let created = objects.create_new(&cluster).await?;
+
     let options = invocation.target_options();
     let message = format!(
         "Created MySQLCluster {name}. Check progress: kubectl katazuke status {name} \
@@ -134,12 +134,11 @@ pub(crate) async fn run(
     }
     if args.no_wait {
         if invocation.is_json() {
-            print_json(out, &created.to_json()).await?;
+            print_json(out, &spec_and_status(&created)).await?;
         }
         return Ok(ExitStatus::Success);
     }
-    let read = async || backend.get_cluster(target).await;
-    follow(invocation, backend, out, &created, read).await
+    follow(invocation, backend, out, &created, progress).await
 }
 
 async fn print_manifest(
@@ -156,51 +155,44 @@ async fn print_manifest(
     print_text(out, &text).await
 }
 
-impl Operation for MySQLCluster {
-    fn progress(&self) -> Progress {
-        let name = self.name_any();
-        let status = self.status.as_ref();
-        let why = status
-            .and_then(|status| status.why.as_deref())
-            .unwrap_or("Waiting for the operator.");
-        let Some(restore) = status.and_then(|status| status.restore.as_ref()) else {
-            return match (is_ready(self), &self.spec.restore) {
-                (false, _) => Progress::Running(why.to_owned()),
-                // spec.restore can only be removed after the restore has succeeded.
-                (true, None) => Progress::Succeeded(format!("{name} is Ready.")),
-                (true, Some(_)) => Progress::Failed(format!(
-                    "The operator ignored spec.restore, so {name} is empty. Upgrade the operator, \
-                     then restore under another name."
-                )),
-            };
-        };
-        let condition = find_condition(self, RESTORED);
-        let message = condition.map_or(why, |it| it.message.as_str()).to_owned();
-        let is_false = condition.is_some_and(|it| it.status == "False");
-        let is_archive_stopped =
-            condition.is_some_and(|it| it.reason == wire::backup::ARCHIVE_STOPPED);
-        let failures = restore.failures.unwrap_or(0);
-        match restore.phase {
-            RestorePhase::Succeeded if is_ready(self) => {
-                Progress::Succeeded(format!("{name} is Ready. {message}"))
-            }
-            RestorePhase::Succeeded => Progress::Running(format!("The data is restored. {why}")),
-            RestorePhase::Failed if restore.retry_at.is_none() => Progress::Failed(message),
-            RestorePhase::Failed if is_archive_stopped => Progress::Failed(message),
-            RestorePhase::Failed if failures >= FAILED_JOBS_MAX => Progress::Failed(format!(
-                "{message} {failures} attempts have failed. Correct the cause, or delete \
-                 MySQLCluster {name} to cancel the restore."
+fn progress(cluster: &MySQLCluster) -> Progress {
+    let name = cluster.name_any();
+    let status = cluster.status.as_ref();
+    let why = status
+        .and_then(|status| status.why.as_deref())
+        .unwrap_or("Waiting for the operator.");
+    let Some(restore) = status.and_then(|status| status.restore.as_ref()) else {
+        return match (is_ready(cluster), &cluster.spec.restore) {
+            (false, _) => Progress::Running(why.to_owned()),
+            // spec.restore can only be removed after the restore has succeeded.
+            (true, None) => Progress::Succeeded(format!("{name} is Ready.")),
+            (true, Some(_)) => Progress::Failed(format!(
+                "The operator ignored spec.restore, so {name} is empty. Upgrade the operator, \
+                 then restore under another name."
             )),
-            // The restored volume is gone, and the operator does not restore it again.
-            RestorePhase::Initializing if is_false => Progress::Failed(message),
-            RestorePhase::Pending
-            | RestorePhase::Running
-            | RestorePhase::Failed
-            | RestorePhase::Initializing => Progress::Running(message),
+        };
+    };
+    let condition = find_condition(cluster, RESTORED);
+    let message = condition.map_or(why, |it| it.message.as_str()).to_owned();
+    let is_false = condition.is_some_and(|it| it.status == "False");
+    let is_archive_stopped = condition.is_some_and(|it| it.reason == wire::backup::ARCHIVE_STOPPED);
+    let failures = restore.failures.unwrap_or(0);
+    match restore.phase {
+        RestorePhase::Succeeded if is_ready(cluster) => {
+            Progress::Succeeded(format!("{name} is Ready. {message}"))
         }
-    }
-
-    fn to_json(&self) -> Value {
-        json!({"name": self.name_any(), "spec": self.spec, "status": self.status})
+        RestorePhase::Succeeded => Progress::Running(format!("The data is restored. {why}")),
+        RestorePhase::Failed if restore.retry_at.is_none() => Progress::Failed(message),
+        RestorePhase::Failed if is_archive_stopped => Progress::Failed(message),
+        RestorePhase::Failed if failures >= FAILED_JOBS_MAX => Progress::Failed(format!(
+            "{message} {failures} attempts have failed. Correct the cause, or delete \
+             MySQLCluster {name} to cancel the restore."
+        )),
+        // The restored volume is gone, and the operator does not restore it again.
+        RestorePhase::Initializing if is_false => Progress::Failed(message),
+        RestorePhase::Pending
+        | RestorePhase::Running
+        | RestorePhase::Failed
+        | RestorePhase::Initializing => Progress::Running(message),
     }
 }

@@ -22,8 +22,9 @@ pub(super) async fn run(
     selector: &ArchiveSelector,
     yes: bool,
 ) -> Result<ExitStatus, PluginError> {
-    let resource = backend
-        .get_cluster(invocation.object_ref(&selector.cluster))
+    let resource = invocation
+        .objects(backend)
+        .require_cluster(&selector.cluster)
         .await?;
     let selected = select_archive(invocation, &resource, selector)?;
     let mut all = list_archives_on_volume(invocation, backend, &selected.instance)

@@ -34,7 +34,7 @@ pub(super) async fn run(
     cluster: &str,
     instance: Option<&str>,
 ) -> Result<ExitStatus, PluginError> {
-    let resource = backend.get_cluster(invocation.object_ref(cluster)).await?;
+    let resource = invocation.objects(backend).require_cluster(cluster).await?;
     let (rows, unlisted) = match instance {
         None => rows_from_status(&resource),
         Some(instance) => {

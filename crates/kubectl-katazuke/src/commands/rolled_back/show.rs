@@ -24,8 +24,9 @@ pub(super) async fn run(
     selector: &ArchiveSelector,
     format: ArchiveFormat<'_>,
 ) -> Result<ExitStatus, PluginError> {
-    let resource = backend
-        .get_cluster(invocation.object_ref(&selector.cluster))
+    let resource = invocation
+        .objects(backend)
+        .require_cluster(&selector.cluster)
         .await?;
     let selected = select_archive(invocation, &resource, selector)?;
     let command = match format {

@@ -9,6 +9,7 @@ use api::{
     ClusterWarning, DisruptionStatus, HaRecord, InstanceStatus, MySQLCluster, MySQLClusterStatus,
     PrimaryChangeStatus, RetainedVolume, SourcePhase, TransitionKind, TransitionStep,
 };
+use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use tokio::io::AsyncWrite;
@@ -39,13 +40,14 @@ pub(crate) async fn run(
     check: bool,
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(cluster);
-    let resource = backend.get_cluster(target).await?;
+    let objects = invocation.objects(backend);
+    let resource = objects.require_cluster(cluster).await?;
     if invocation.is_json() {
         print_json(out, &resource.status).await?;
     } else {
         let response = query_operator(backend, target, operator_namespace).await;
         // The permission to list Events is optional.
-        let events = backend.list_events(target).await.unwrap_or_default();
+        let events = objects.list::<Event>("").await.unwrap_or_default();
         let abort = latest_abort(&events, cluster);
         let text = format_status(&resource, &response, abort.as_deref(), invocation.color);
         print_operator_text(invocation, backend, out, &text).await?;

@@ -6,6 +6,7 @@ use std::cmp::Reverse;
 use api::MySQLCluster;
 use axum::http::StatusCode;
 use futures::future::{OptionFuture, join_all};
+use k8s_openapi::api::core::v1::Pod;
 use serde::Serialize;
 use tokio::io::AsyncWrite;
 use wire::explanation::SwitchoverPreview;
@@ -14,11 +15,12 @@ use wire::layout::PROBE_PORT;
 
 use super::primary::{self, Finding};
 use super::{SwitchoverArgs, validate_switchover};
-use crate::shared::backend::{Backend, NamespacedName, ResourceKind};
+use crate::shared::backend::{Backend, NamespacedName};
 use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
 use crate::shared::explanation::query_operator;
 use crate::shared::invocation::Invocation;
+use crate::shared::objects::Objects;
 use crate::shared::output::{print_json, print_text};
 use crate::shared::text::{format_table, or_dash, printable};
 
@@ -103,10 +105,10 @@ async fn ask_proxies(
     cluster: NamespacedName<'_>,
 ) -> Vec<Result<Forecast, PluginError>> {
     let selector = format!("{}={}", manifests::proxy::POD_LABEL, cluster.name);
-    let listed = backend.list_objects(ResourceKind::Pod, cluster.namespace, &selector);
-    let pods = match listed.await {
+    let objects = Objects::new(backend.client(), cluster.namespace);
+    let pods = match objects.list_untyped::<Pod>(&selector).await {
         Ok(pods) => pods,
-        Err(error) => return vec![Err(error)],
+        Err(error) => return vec![Err(error.into())],
     };
     let running = pods.iter().filter(|it| it["status"]["phase"] == "Running");
     let names = running.filter_map(|pod| pod["metadata"]["name"].as_str());

@@ -45,8 +45,8 @@ pub(crate) async fn run(
     args: &SwitchoverArgs,
 ) -> Result<ExitStatus, PluginError> {
     let (cluster, to, id) = (&args.cluster, args.to.as_deref(), args.id.as_deref());
-    let target = invocation.object_ref(cluster);
-    let resource = backend.get_cluster(target).await?;
+    let objects = invocation.objects(backend);
+    let resource = objects.require_cluster(cluster).await?;
     if args.dry_run {
         return Box::pin(dry_run::run(invocation, backend, out, args, &resource)).await;
     }
@@ -67,7 +67,7 @@ pub(crate) async fn run(
         None => id.to_owned(),
     };
     let patch = json!({"metadata": {"annotations": {SWITCHOVER: value}}});
-    backend.patch_cluster(target, &patch).await?;
+    objects.merge::<MySQLCluster>(cluster, patch).await?;
     let to = to.unwrap_or("the best replica");
     let earlier = match (running, pending_request(&resource)) {
         (Some(running), _) if running != id => {

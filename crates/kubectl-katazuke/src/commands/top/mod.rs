@@ -86,7 +86,8 @@ impl<B: Backend> Sampler<'_, B> {
             backend,
             args,
         } = self;
-        let read = backend.get_cluster(invocation.object_ref(&args.cluster));
+        let objects = invocation.objects(*backend);
+        let read = objects.require_cluster(&args.cluster);
         let resource = within(SAMPLE_TIMEOUT, "the API server", read).await?;
         let instance = named_or_primary(&resource, args.instance.as_deref())?;
         let script = sample::script(seconds);

@@ -6,11 +6,13 @@ pub(crate) mod words;
 
 use std::time::Duration;
 
+use k8s_openapi::api::coordination::v1::Lease;
 use tokio::time::timeout;
 use wire::explanation::Explanation;
 
 use crate::shared::backend::{Backend, ContainerRef, ExecInput, ExecResult, NamespacedName};
 use crate::shared::error::PluginError;
+use crate::shared::objects::Objects;
 use crate::shared::operator::{OPERATOR_BINARY, OPERATOR_CONTAINER, resolve};
 
 /// Keeps an unresponsive operator from blocking `status` and `topology`.
@@ -87,7 +89,8 @@ async fn exec_explain(
     flags: &[&str],
 ) -> Result<ExplainOutput, PluginError> {
     let operator_namespace = resolve(backend, target.namespace, operator_namespace).await;
-    let cluster = backend.get_cluster(target).await.ok();
+    let objects = Objects::new(backend.client(), target.namespace);
+    let cluster = objects.require_cluster(target.name).await.ok();
     let labels = cluster
         .and_then(|it| it.metadata.labels)
         .unwrap_or_default();
@@ -115,7 +118,7 @@ async fn exec_in_leader(
     lease: NamespacedName<'_>,
     command: &[&str],
 ) -> Result<ExplainOutput, PluginError> {
-    let leader = backend.lease_holder(lease).await?;
+    let leader = lease_holder(backend, lease).await?;
     let container = ContainerRef {
         namespace: lease.namespace,
         pod: &leader,
@@ -129,5 +132,20 @@ async fn exec_in_leader(
         leader,
         result,
         stdout: String::from_utf8_lossy(&stdout).into_owned(),
+    })
+}
+
+async fn lease_holder(
+    backend: &impl Backend,
+    NamespacedName { namespace, name }: NamespacedName<'_>,
+) -> Result<String, PluginError> {
+    let lease: Lease = Objects::new(backend.client(), namespace)
+        .require(name)
+        .await?;
+    let holder = lease.spec.and_then(|spec| spec.holder_identity);
+    holder.filter(|holder| !holder.is_empty()).ok_or_else(|| {
+        PluginError::failed(format!(
+            "no operator is the leader: Lease {name} in namespace {namespace} has no holder"
+        ))
     })
 }

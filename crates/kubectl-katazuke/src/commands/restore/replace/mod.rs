@@ -26,10 +26,8 @@ use crate::shared::exit::ExitStatus;
 use crate::shared::invocation::Invocation;
 use crate::shared::job::JobWatch;
 use crate::shared::objects::{LiveCluster, Objects, StepError};
-use crate::shared::output::print_json;
-use crate::shared::progress::{
-    Operation, Progress, adoption_progress, follow_with, print_progress,
-};
+use crate::shared::output::{print_json, spec_and_status};
+use crate::shared::progress::{Progress, adoption_progress, follow, print_progress};
 use crate::shared::text::printable;
 use record::Record;
 
@@ -68,7 +66,7 @@ pub(super) async fn run(
         out,
         args,
         request,
-        objects: Objects::new(backend.client(), &invocation.namespace),
+        objects: invocation.objects(backend),
         confirmed_uid: None,
         job_watch: JobWatch::default(),
     };
@@ -76,11 +74,10 @@ pub(super) async fn run(
     replacement.print_way_back(&successor).await?;
     if args.no_wait {
         if invocation.is_json() {
-            print_json(out, &successor.to_json()).await?;
+            print_json(out, &spec_and_status(&*successor)).await?;
         }
         return Ok(ExitStatus::Success);
     }
-    let read = async || backend.get_cluster(invocation.object_ref(&args.name)).await;
     let progress = |current: &MySQLCluster| {
         // The status describes this step as the initialization of an empty volume.
         if current
@@ -98,7 +95,7 @@ pub(super) async fn run(
         }
         adoption_progress(&successor, current)
     };
-    follow_with(invocation, backend, out, &*successor, progress, read).await
+    follow(invocation, backend, out, &*successor, progress).await
 }
 
 impl<B: Backend> Replacement<'_, B> {
