@@ -15,7 +15,7 @@ use crate::shared::error::PluginError;
 use crate::shared::exit::ExitStatus;
 use crate::shared::invocation::Invocation;
 use crate::shared::output::{print_json, print_text};
-use crate::shared::text::{format_proxy, format_table};
+use crate::shared::text::{format_proxy, format_table, shell_quote};
 
 #[derive(Debug, Serialize)]
 struct Credential {
@@ -155,7 +155,6 @@ fn format_text(credential: &Credential, proxy: Option<String>) -> String {
 
 /// Formats variable assignments for a shell's `source` command.
 fn format_env(credential: &Credential) -> String {
-    let quoted = |value: &str| format!("'{}'", value.replace('\'', r"'\''"));
     let lines = [
         ("MYSQL_USER", &credential.user),
         ("MYSQL_PASSWORD", &credential.password),
@@ -163,7 +162,7 @@ fn format_env(credential: &Credential) -> String {
         ("MYSQL_PORT", &credential.port),
         ("MYSQL_DATABASE", &credential.database),
     ];
-    let lines = lines.map(|(key, value)| format!("{key}={}\n", quoted(value)));
+    let lines = lines.map(|(key, value)| format!("{key}={}\n", shell_quote(value)));
     lines.concat()
 }
 

@@ -17,7 +17,7 @@ use crate::shared::mysqld::MYSQLD_CONTAINER;
 use crate::shared::objects::{LogOptions, Objects, object_name};
 use crate::shared::operator::{OPERATOR_CONTAINER, OPERATOR_SELECTOR, resolve};
 use crate::shared::output::{print_json, print_text};
-use crate::shared::text::{Severity, format_table};
+use crate::shared::text::{Severity, format_table, format_timestamp};
 
 /// The limit per container.
 const MAX_LOG_LINES: i64 = 10_000;
@@ -163,7 +163,7 @@ fn format_lines(invocation: &Invocation<'_>, lines: &[LogLine]) -> String {
     let rows: Vec<Vec<String>> = lines
         .iter()
         .map(|line| {
-            let at = line.at.map_or("–".to_owned(), |at| format!("{at:.3}"));
+            let at = format_timestamp(line.at);
             let text = line.text.replace('\n', " ⏎ ");
             vec![at, line.pod.clone(), line.level.clone(), text]
         })

@@ -4,7 +4,7 @@ use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::jiff::Timestamp;
 use serde::Serialize;
 
-use crate::shared::text::{ColorMode, Severity, format_table};
+use crate::shared::text::{ColorMode, Severity, format_table, format_timestamp};
 
 /// An event or a series of repeated events.
 #[derive(Debug, Serialize, PartialEq, Eq)]
@@ -79,10 +79,10 @@ pub(crate) fn format_entries(color: ColorMode, entries: &[TimelineEntry]) -> Str
     let header = ["TIME", "OBJECT", "REASON", "MESSAGE"];
     let mut rows = vec![header.map(str::to_owned).to_vec()];
     rows.extend(entries.iter().map(|entry| {
-        let at = entry.at.map_or("–".to_owned(), format_timestamp);
+        let at = format_timestamp(entry.at);
         let repeats = match (entry.times, entry.last) {
             (1, _) | (_, None) => String::new(),
-            (times, Some(last)) => format!(" ({times} times, last {})", format_timestamp(last)),
+            (times, last) => format!(" ({times} times, last {})", format_timestamp(last)),
         };
         vec![
             at,
@@ -104,11 +104,6 @@ pub(crate) fn format_entries(color: ColorMode, entries: &[TimelineEntry]) -> Str
     });
     let all: Vec<String> = std::iter::once(header).chain(rest).collect();
     format!("{}\n", all.join("\n"))
-}
-
-/// Uses millisecond precision, because a failover can take less than a second.
-fn format_timestamp(time: Timestamp) -> String {
-    format!("{time:.3}")
 }
 
 /// Renders the timeline without color, for a support bundle.

@@ -5,6 +5,7 @@ pub(crate) use syntax::size::format_size;
 use std::ffi::OsStr;
 
 use api::Role;
+use k8s_openapi::jiff::Timestamp;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ColorMode {
@@ -164,10 +165,19 @@ pub(crate) fn or_dash(text: Option<&str>) -> String {
         .to_owned()
 }
 
+/// Uses millisecond precision, because a failover can take less than a second.
+pub(crate) fn format_timestamp(time: Option<Timestamp>) -> String {
+    or_dash(time.map(|it| format!("{it:.3}")).as_deref())
+}
+
+pub(crate) fn shell_quote(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
 /// Quotes a word for a POSIX shell if it needs that.
 pub(crate) fn shell_word(text: &str) -> String {
     if text.contains(|c: char| !c.is_ascii_alphanumeric() && !"-_.:/@".contains(c)) {
-        format!("'{}'", text.replace('\'', r"'\''"))
+        shell_quote(text)
     } else {
         text.to_owned()
     }
