@@ -380,7 +380,9 @@ fn the_dashboard_assets_pass_the_linter_and_the_type_checker() {
     let tool = |package: Tool, name| {
         let modules = package.install(&Progress::stderr());
         let mut command = std::process::Command::new(modules.unwrap().join(".bin").join(name));
-        command.current_dir(project_root().join("crates/kubectl-katazuke/src/dashboard/assets"));
+        command.current_dir(
+            project_root().join("crates/kubectl-katazuke/src/commands/dashboard/assets"),
+        );
         command
     };
     let lint = "check --indent-style=space --error-on-warnings .";
