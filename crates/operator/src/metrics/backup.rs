@@ -3,9 +3,8 @@
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
 
-use super::{ClusterLabels, PerClusterFamily};
+use super::{ClusterLabels, MetricRegistry, PerClusterFamily};
 
 /// The names and help texts of the gauges, in the order of [`BackupValues::in_order`].
 const GAUGES: [(&str, &str); 10] = [
@@ -95,16 +94,13 @@ pub(crate) struct BackupMetrics {
 }
 
 impl BackupMetrics {
-    pub(super) fn new(registry: &mut Registry) -> Self {
+    pub(super) fn new(registry: &mut MetricRegistry) -> Self {
         Self {
-            gauges: GAUGES.map(|(name, help)| super::register(registry, name, help)),
-            condition: super::register_collector(
-                registry,
-                PerClusterFamily::new(
-                    "backup_condition",
-                    "1 if a backup or restore condition is True, 0 if it is False",
-                    Gauge::default,
-                ),
+            gauges: GAUGES.map(|(name, help)| registry.cluster_metric(name, help)),
+            condition: registry.cluster_family(
+                "backup_condition",
+                "1 if a backup or restore condition is True, 0 if it is False",
+                Gauge::default,
             ),
         }
     }

@@ -6,6 +6,7 @@ mod backup;
 mod conditions;
 mod labels;
 mod per_cluster;
+mod registry;
 mod situations;
 mod source;
 mod writes;
@@ -14,12 +15,10 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use manifests::ConflictPolicy;
-use prometheus_client::collector::Collector;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
-use prometheus_client::registry::{Metric, Registry, Unit};
 
 use crate::k8s::write_limits::WriteRateLimiter;
 use backup::BackupMetrics;
@@ -32,6 +31,7 @@ pub use labels::{
     WriteLabels,
 };
 pub use per_cluster::PerClusterFamily;
+use registry::MetricRegistry;
 pub use situations::SituationMetrics;
 
 type SecondsGauge = Gauge<f64, AtomicU64>;
@@ -41,7 +41,7 @@ pub(crate) const OUTDATED_CRD_REASON: &str = "DefinitionOlder";
 
 /// All operator metrics. The help texts with which they are registered describe them.
 pub struct Metrics {
-    registry: Registry,
+    registry: MetricRegistry,
     pub situations: SituationMetrics,
     pub condition: PerClusterFamily<ConditionLabels, Gauge>,
     pub role: PerClusterFamily<RoleLabels, Gauge>,
@@ -124,341 +124,190 @@ impl Metrics {
     }
 
     pub fn new() -> Arc<Self> {
-        let mut registry = Registry::with_prefix("katazuke");
+        let mut registry = MetricRegistry::new();
         let r = &mut registry;
         // A scrape lists the metrics in this order.
         Arc::new(Self {
-            epoch: register(
-                r,
+            epoch: r.cluster_metric(
                 "cluster_epoch",
                 "Current epoch, which increases with every change of primary",
             ),
-            instances_ready: register(
-                r,
+            instances_ready: r.cluster_metric(
                 "cluster_instances_ready",
                 "Number of verified instances that serve traffic",
             ),
-            surplus_instances: register(
-                r,
+            surplus_instances: r.cluster_metric(
                 "cluster_instances_leaving",
                 "Number of instances awaiting removal by a scale-down",
             ),
-            ackers: register(
-                r,
+            ackers: r.cluster_metric(
                 "cluster_ackers",
                 "Number of semi-sync replicas in the HA record",
             ),
-            acknowledgements: register(
-                r,
+            acknowledgements: r.cluster_metric(
                 "cluster_acknowledgements",
                 "Required replica acknowledgements per commit",
             ),
-            settings_drifted: register(
-                r,
+            settings_drifted: r.cluster_metric(
                 "cluster_settings_drifted",
                 "Number of enforced MySQL variables that were changed at run time",
             ),
-            proof_in_progress: register(
-                r,
+            proof_in_progress: r.cluster_metric(
                 "cluster_proof_in_progress",
-                "1 while the instances are not proven equal and a comparison of all of them is advancing",
+                "1 while the instances are not proven equal and a comparison of all of them is \
+                 advancing",
             ),
-            proven_equal_at: register(
-                r,
+            proven_equal_at: r.cluster_metric(
                 "cluster_proven_equal_timestamp_seconds",
-                "When the instances were last proven equal, or 0; absent unless comparisons are scheduled",
+                "When the instances were last proven equal, or 0; absent unless comparisons are \
+                 scheduled",
             ),
-            source_lag: register(
-                r,
+            source_lag: r.cluster_metric(
                 "cluster_source_lag_seconds",
                 "Replication lag of a standby, rounded down as in status.source.lagSeconds",
             ),
-            source_ignored: register(
-                r,
+            source_ignored: r.cluster_metric(
                 "cluster_source_ignored",
                 "1 while the cluster accepts writes despite spec.source",
             ),
-            source_writable: register(
-                r,
+            source_writable: r.cluster_metric(
                 "cluster_source_writable",
                 "1 while the cluster and the MySQLCluster in spec.source both accept writes",
             ),
-            evictions_held: register(
-                r,
+            evictions_held: r.cluster_metric(
                 "cluster_evictions_held",
                 "1 while node drains must wait for replicas or a copy",
             ),
-            unused_pvcs: register(
-                r,
+            unused_pvcs: r.cluster_metric(
                 "cluster_volumes_left",
                 "Number of unused PVCs, as listed in status.retainedVolumes",
             ),
-            ca_expiry: register(
-                r,
+            ca_expiry: r.cluster_metric(
                 "cluster_authority_expiry_time_seconds",
                 "Expiry of the cluster CA, as Unix time",
             ),
-            server_certificate_expiry: register(
-                r,
+            server_certificate_expiry: r.cluster_metric(
                 "cluster_server_certificate_expiry_time_seconds",
                 "Expiry of the certificate from spec.tls.secretName, as Unix time",
             ),
-            server_certificate_lifetime: register(
-                r,
+            server_certificate_lifetime: r.cluster_metric(
                 "cluster_server_certificate_lifetime_seconds",
                 "Length of the validity period of the certificate from spec.tls.secretName",
             ),
-            ackers_removed: register(
-                r,
+            ackers_removed: r.cluster_metric(
                 "cluster_ackers_removed",
-                "HA record updates that reduced the number of semi-sync replicas under the same primary",
+                "HA record updates that reduced the number of semi-sync replicas under the same \
+                 primary",
             ),
-            failovers: register(r, "cluster_failovers", "Completed failovers"),
-            switchovers: register(r, "cluster_switchovers", "Completed switchovers"),
-            write_gap: register_seconds(
-                r,
+            failovers: r.cluster_metric("cluster_failovers", "Completed failovers"),
+            switchovers: r.cluster_metric("cluster_switchovers", "Completed switchovers"),
+            write_gap: r.cluster_seconds(
                 "cluster_write_gap",
                 "Write downtime during a failover or switchover",
-                Family::new_with_constructor(|| Histogram::new(WRITE_GAP_BUCKETS)),
+                || Histogram::new(WRITE_GAP_BUCKETS),
             ),
-            write_gap_last: register_seconds(
-                r,
+            write_gap_last: r.cluster_seconds(
                 "cluster_write_gap_last",
                 "Write downtime during the most recent failover or switchover",
-                Family::default(),
+                Gauge::default,
             ),
-            api_writes: register(r, "api_writes", "Writes to the API server"),
-            field_conflicts: register(
-                r,
+            api_writes: r.global_metric("api_writes", "Writes to the API server"),
+            field_conflicts: r.global_metric(
                 "field_conflicts",
                 "Ownership conflicts with other field managers, by resolution",
             ),
-            pass_duration: register_seconds(
-                r,
+            pass_duration: r.global_seconds(
                 "pass_duration",
                 "Duration of an HA reconciliation pass for one cluster",
                 Histogram::new(LATENCY_BUCKETS),
             ),
-            reconcile_duration: register_seconds(
-                r,
+            reconcile_duration: r.global_seconds(
                 "reconcile_duration",
                 "Duration of a reconciliation of owned objects",
                 Histogram::new(LATENCY_BUCKETS),
             ),
-            command_duration: register_seconds(
-                r,
+            command_duration: r.global_seconds(
                 "order_duration",
                 "Time from sending an agent command to its reply",
                 Family::new_with_constructor(|| Histogram::new(LATENCY_BUCKETS)),
             ),
-            commands: register(r, "orders", "Agent commands by outcome"),
-            errors: register(r, "errors", "Operator errors by step and reason"),
-            panics: register(r, "panics", "Cluster tasks restarted after a panic"),
-            leading: register(r, "leading", "1 while this operator Pod is the leader"),
-            fault_injected: register(
-                r,
+            commands: r.global_metric("orders", "Agent commands by outcome"),
+            errors: r.global_metric("errors", "Operator errors by step and reason"),
+            panics: r.global_metric("panics", "Cluster tasks restarted after a panic"),
+            leading: r.global_metric("leading", "1 while this operator Pod is the leader"),
+            fault_injected: r.global_metric(
                 "broken_on_purpose",
                 "1 while a game day injects a fault into this operator Pod",
             ),
-            agents_connected: register(
-                r,
+            agents_connected: r.global_metric(
                 "agents_connected",
                 "Number of agents with a connected watch stream",
             ),
-            api_requests_waiting: register(
-                r,
+            api_requests_waiting: r.global_metric(
                 "api_requests_waiting",
                 "Number of Kubernetes API requests that wait for the request budget",
             ),
-            shard_leading: register(
-                r,
+            shard_leading: r.global_metric(
                 "shard_leading",
                 "Whether this process is the leader of a named shard",
             ),
-            inactive_shards: register(
-                r,
+            inactive_shards: r.global_metric(
                 "inactive_shards",
                 "Number of named shards that have clusters but no leader",
             ),
-            situations: register_collector(r, SituationMetrics::default()),
-            condition: register_collector(
-                r,
-                PerClusterFamily::new(
-                    "cluster_condition",
-                    "1 for the current status of a MySQLCluster condition, 0 for the other two",
-                    Gauge::default,
-                ),
+            situations: r.cluster_collector(
+                SituationMetrics::default(),
+                SituationMetrics::remove_cluster,
             ),
-            role: register_collector(
-                r,
-                PerClusterFamily::new(
-                    "cluster_role",
-                    "1 for the verified role of an instance",
-                    Gauge::default,
-                ),
+            condition: r.cluster_family(
+                "cluster_condition",
+                "1 for the current status of a MySQLCluster condition, 0 for the other two",
+                Gauge::default,
             ),
-            source_phase: register_collector(
-                r,
-                PerClusterFamily::new(
-                    "cluster_source_phase",
-                    "1 for the current phase in status.source",
-                    Gauge::default,
-                ),
+            role: r.cluster_family(
+                "cluster_role",
+                "1 for the verified role of an instance",
+                Gauge::default,
             ),
-            errant_transactions: register_collector(
-                r,
-                PerClusterFamily::new(
-                    "cluster_errant_transactions",
-                    "Number of transactions that an instance has and the primary lacks",
-                    Gauge::default,
-                ),
+            source_phase: r.cluster_family(
+                "cluster_source_phase",
+                "1 for the current phase in status.source",
+                Gauge::default,
             ),
-            step_duration: register_collector(
-                r,
-                PerClusterFamily::new(
-                    "cluster_step_duration_seconds",
-                    "Duration of each step of a failover, switchover or semi-sync reconfiguration",
-                    || Histogram::new(STEP_BUCKETS),
-                ),
+            errant_transactions: r.cluster_family(
+                "cluster_errant_transactions",
+                "Number of transactions that an instance has and the primary lacks",
+                Gauge::default,
             ),
-            certificate_expiry: register_collector(
-                r,
-                PerClusterFamily::new(
-                    "cluster_certificate_expiry_time_seconds",
-                    "Expiry of the certificate in an instance's Secret, as Unix time",
-                    Gauge::default,
-                ),
+            step_duration: r.cluster_family(
+                "cluster_step_duration_seconds",
+                "Duration of each step of a failover, switchover or semi-sync reconfiguration",
+                || Histogram::new(STEP_BUCKETS),
             ),
-            refusals: register_collector(
-                r,
-                PerClusterFamily::new(
-                    "cluster_refusals",
-                    "Rejected agent commands and annotations, by name (act) and failed check (gate)",
-                    Counter::default,
-                ),
+            certificate_expiry: r.cluster_family(
+                "cluster_certificate_expiry_time_seconds",
+                "Expiry of the certificate in an instance's Secret, as Unix time",
+                Gauge::default,
             ),
-            writes: register_collector(r, WriteRateLimiter::default()),
+            refusals: r.cluster_family(
+                "cluster_refusals",
+                "Rejected agent commands and annotations, by name (act) and failed check (gate)",
+                Counter::default,
+            ),
+            writes: r.global_collector(WriteRateLimiter::default()),
             backup: BackupMetrics::new(r),
             registry,
         })
     }
 
     pub fn encode(&self) -> String {
-        let mut text = String::new();
-        match prometheus_client::encoding::text::encode(&mut text, &self.registry) {
-            Ok(()) => text,
-            Err(error) => format!("# failed to encode metrics: {error}\n"),
-        }
+        self.registry.encode()
     }
 
     /// Removes all series of a cluster that was deleted or is now managed by another leader.
     pub fn remove_cluster(&self, cluster: &ClusterLabels) {
-        let Self {
-            registry: _,
-            situations,
-            condition,
-            role,
-            source_phase,
-            errant_transactions,
-            epoch,
-            instances_ready,
-            ackers,
-            acknowledgements,
-            settings_drifted,
-            proof_in_progress,
-            proven_equal_at,
-            source_lag,
-            source_ignored,
-            source_writable,
-            evictions_held,
-            surplus_instances,
-            unused_pvcs,
-            ackers_removed,
-            failovers,
-            switchovers,
-            write_gap,
-            write_gap_last,
-            step_duration,
-            ca_expiry,
-            server_certificate_expiry,
-            server_certificate_lifetime,
-            certificate_expiry,
-            refusals,
-            backup,
-            // These are not per cluster.
-            field_conflicts: _,
-            writes: _,
-            api_writes: _,
-            pass_duration: _,
-            reconcile_duration: _,
-            command_duration: _,
-            commands: _,
-            errors: _,
-            panics: _,
-            leading: _,
-            fault_injected: _,
-            agents_connected: _,
-            api_requests_waiting: _,
-            shard_leading: _,
-            inactive_shards: _,
-        } = self;
-        situations.remove_cluster(cluster);
-        condition.remove_cluster(cluster);
-        role.remove_cluster(cluster);
-        source_phase.remove_cluster(cluster);
-        errant_transactions.remove_cluster(cluster);
-        step_duration.remove_cluster(cluster);
-        certificate_expiry.remove_cluster(cluster);
-        refusals.remove_cluster(cluster);
-        backup.remove_cluster(cluster);
-        write_gap.remove(cluster);
-        write_gap_last.remove(cluster);
-        for gauge in [
-            epoch,
-            instances_ready,
-            ackers,
-            acknowledgements,
-            settings_drifted,
-            proof_in_progress,
-            proven_equal_at,
-            source_lag,
-            source_ignored,
-            source_writable,
-            evictions_held,
-            surplus_instances,
-            unused_pvcs,
-            ca_expiry,
-            server_certificate_expiry,
-            server_certificate_lifetime,
-        ] {
-            gauge.remove(cluster);
-        }
-        for counter in [ackers_removed, failovers, switchovers] {
-            counter.remove(cluster);
-        }
+        self.registry.remove_cluster(cluster);
     }
-}
-
-fn register<M: Metric + Clone + Default>(registry: &mut Registry, name: &str, help: &str) -> M {
-    let metric = M::default();
-    registry.register(name, help, metric.clone());
-    metric
-}
-
-fn register_seconds<M: Metric + Clone>(
-    registry: &mut Registry,
-    name: &str,
-    help: &str,
-    metric: M,
-) -> M {
-    registry.register_with_unit(name, help, Unit::Seconds, metric.clone());
-    metric
-}
-
-/// A collector encodes its own names and help texts.
-fn register_collector<C: Collector + Clone>(registry: &mut Registry, collector: C) -> C {
-    registry.register_collector(Box::new(collector.clone()));
-    collector
 }
 
 #[cfg(test)]
