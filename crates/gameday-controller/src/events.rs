@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::Client;
-use kube::runtime::events::{EventType, Reporter};
+use kube::runtime::events::Reporter;
 use leader::events::{PendingEvent, Policy, Publisher, RateLimit, truncate_note};
 
 use crate::act::FIELD_MANAGER;
@@ -20,80 +20,40 @@ const POLICY: Policy = Policy {
     is_expected_error: |_| false,
 };
 
-#[derive(
-    Debug,
-    Clone,
-    Copy,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    strum::IntoStaticStr,
-    strum::VariantArray,
-)]
-pub enum EventReason {
-    RunCreated,
+leader::event_reasons! {
+    RunCreated: Normal,
     /// A run and its report were deleted because of the history limit.
-    RunDeleted,
+    RunDeleted: Normal,
     /// The schedule is invalid or matches no date.
-    ScheduleUnreadable,
+    ScheduleUnreadable: Warning,
     /// A run started now would fail a safety check.
-    WouldBeRefused,
+    WouldBeRefused: Warning,
     /// A scheduled run was not created within its window.
-    RunMissed,
+    RunMissed: Warning,
     /// A run started and is waiting for a steady cluster.
-    RunStarted,
+    RunStarted: Normal,
     /// A fault is about to be injected.
-    DrillStarted,
+    DrillStarted: Normal,
     /// A drill met its expectations.
-    DrillPassed,
+    DrillPassed: Normal,
     /// An agent or PodDisruptionBudget rejected a fault, or a fault could not be reverted.
-    FaultRefused,
+    FaultRefused: Warning,
     /// The run met all expectations.
-    RunPassed,
+    RunPassed: Normal,
     /// An expectation or invariant failed.
-    RunFailed,
+    RunFailed: Warning,
     /// The run ended early.
-    RunAborted,
+    RunAborted: Warning,
     /// A fault had no effect, or the result could not be verified.
-    RunInvalid,
+    RunInvalid: Warning,
     /// A safety check failed before any fault was injected.
-    RunRefused,
+    RunRefused: Warning,
     /// The report ConfigMap was rejected. The results remain in the status.
-    ReportNotKept,
+    ReportNotKept: Warning,
     /// The test tables could not be dropped.
-    TablesLeft,
+    TablesLeft: Warning,
     /// A reconciliation failed.
-    PassFailed,
-}
-
-impl EventReason {
-    pub fn name(self) -> &'static str {
-        self.into()
-    }
-
-    pub fn event_type(self) -> EventType {
-        match self {
-            Self::RunCreated
-            | Self::RunDeleted
-            | Self::RunStarted
-            | Self::DrillStarted
-            | Self::DrillPassed
-            | Self::RunPassed => EventType::Normal,
-            Self::ScheduleUnreadable
-            | Self::WouldBeRefused
-            | Self::RunMissed
-            | Self::FaultRefused
-            | Self::RunFailed
-            | Self::RunAborted
-            | Self::RunInvalid
-            | Self::RunRefused
-            | Self::ReportNotKept
-            | Self::TablesLeft
-            | Self::PassFailed => EventType::Warning,
-        }
-    }
+    PassFailed: Warning,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

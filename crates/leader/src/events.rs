@@ -13,6 +13,34 @@ use tokio::time::Instant;
 /// The API server rejects notes longer than 1 KiB.
 pub const NOTE_BYTES_MAX: usize = 1000;
 
+/// Declares a controller's `EventReason` from entries such as `RunPassed: Normal`.
+#[macro_export]
+macro_rules! event_reasons {
+    ($($(#[$doc:meta])* $reason:ident: $type_:ident,)*) => {
+        /// The `reason` of an Event. The variant names are published, so they must not change.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::VariantArray)]
+        pub enum EventReason {
+            $($(#[$doc])* $reason,)*
+        }
+
+        impl EventReason {
+            /// The `reason` field of the Event.
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(Self::$reason => stringify!($reason),)*
+                }
+            }
+
+            /// The `type` field of the Event.
+            pub fn event_type(self) -> kube::runtime::events::EventType {
+                match self {
+                    $(Self::$reason => kube::runtime::events::EventType::$type_,)*
+                }
+            }
+        }
+    };
+}
+
 pub struct PendingEvent {
     pub type_: EventType,
     pub reason: &'static str,

@@ -1,340 +1,212 @@
 //! The reasons and types of Kubernetes events.
 
-use kube::runtime::events::EventType;
-
-/// The `reason` of a Kubernetes event. The variant names are published, so they must not change.
-#[derive(
-    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr, strum::VariantArray,
-)]
-pub enum EventReason {
+leader::event_reasons! {
     /// The first primary was recorded.
-    ClusterBootstrapped,
-    ClusterHealthy,
+    ClusterBootstrapped: Normal,
+    ClusterHealthy: Normal,
     /// The primary is available, but the cluster is not fully healthy.
-    ClusterDegraded,
+    ClusterDegraded: Warning,
     /// The primary is unreachable or missing.
-    PrimarySuspected,
+    PrimarySuspected: Warning,
     /// A failover was recorded (fo-1).
-    FailoverStarted,
+    FailoverStarted: Warning,
     /// Enough semi-sync replicas are fenced that the old primary cannot confirm commits (fo-2).
-    AckersFenced,
+    AckersFenced: Normal,
     /// A new primary was recorded (fo-5, so-4).
-    PrimaryElected,
+    PrimaryElected: Normal,
     /// The new primary was configured as the replication source (fo-6).
-    PrimaryPromoted,
+    PrimaryPromoted: Normal,
     /// The primary accepts writes.
-    PrimaryOpened,
+    PrimaryOpened: Normal,
     /// The operator pinned the primary Service or created a fallback EndpointSlice for it.
-    WritersLed,
+    WritersLed: Warning,
     /// The old primary's mysqld was killed and stays stopped.
-    PrimaryFenced,
-    FailoverCompleted,
+    PrimaryFenced: Warning,
+    FailoverCompleted: Normal,
     /// The recorded primary is being restarted in place (re-1).
-    ResumeStarted,
+    ResumeStarted: Warning,
     /// A switchover was recorded (so-2).
-    SwitchoverStarted,
-    SwitchoverCompleted,
-    SwitchoverRefused,
+    SwitchoverStarted: Normal,
+    SwitchoverCompleted: Normal,
+    SwitchoverRefused: Warning,
     /// A failover or switchover was aborted.
-    TransitionAborted,
+    TransitionAborted: Warning,
     /// An instance became a semi-sync replica.
-    InstanceRejoined,
+    InstanceRejoined: Normal,
     /// An instance was removed from the semi-sync replicas.
-    AckerRemoved,
+    AckerRemoved: Normal,
     /// A Pod was created.
-    InstanceCreated,
+    InstanceCreated: Normal,
     /// A Pod was deleted.
-    InstanceDeleted,
+    InstanceDeleted: Normal,
     /// An instance will be removed by a scale-down.
-    InstanceLeaves,
+    InstanceLeaves: Normal,
     /// A manual fence took effect.
-    InstanceFenced,
+    InstanceFenced: Normal,
     /// A manual fence was removed.
-    InstanceUnfenced,
+    InstanceUnfenced: Normal,
     /// The requested instance cannot be fenced or does not exist.
-    FenceRefused,
+    FenceRefused: Warning,
     /// An annotation with the operator's prefix is not recognized.
-    AnnotationUnknown,
+    AnnotationUnknown: Warning,
     /// An unused PVC was retained.
-    VolumeKept,
+    VolumeKept: Normal,
     /// The protection label prevents a PVC from being deleted with its cluster.
-    VolumeStillProtected,
+    VolumeStillProtected: Warning,
     /// A larger size was requested for `spec.storage.autoExpand`.
-    VolumeExpanding,
+    VolumeExpanding: Normal,
     /// A retained PVC is in use again.
-    VolumeUsedAgain,
+    VolumeUsedAgain: Normal,
     /// A PVC was marked for deletion in the HA record.
-    VolumeGivenUp,
+    VolumeGivenUp: Normal,
     /// A PVC marked for deletion was deleted.
-    VolumeDeleted,
+    VolumeDeleted: Normal,
     /// An instance's PVC is terminating. Its data will be lost when the Pod is deleted.
-    VolumeBeingDeleted,
-    InstanceCloning,
-    InstanceCloned,
+    VolumeBeingDeleted: Warning,
+    InstanceCloning: Normal,
+    InstanceCloned: Normal,
     /// An agent's background job failed.
-    JobFailed,
+    JobFailed: Warning,
     /// Unacknowledged transactions were saved and rolled back by a re-clone or relay log reset.
-    TailArchived,
+    TailArchived: Warning,
     /// Unacknowledged transactions were saved and rolled back by binlog truncation.
-    TailTrimmed,
+    TailTrimmed: Warning,
     /// An instance has a new archive of rolled-back transactions.
-    TailKept,
+    TailKept: Normal,
     /// An archive of rolled-back transactions was removed.
-    TailDropped,
+    TailDropped: Normal,
     /// An instance has errant transactions that may have been acknowledged.
-    ErrantUnproven,
+    ErrantUnproven: Warning,
     /// The primary committed empty transactions for errant GTIDs that changed no data.
-    ErrantReconciled,
+    ErrantReconciled: Normal,
     /// An instance was marked because its data differs.
-    RowsDiffer,
+    RowsDiffer: Warning,
     /// A marked instance is moving to a new volume.
-    RepairStarted,
+    RepairStarted: Normal,
     /// A marked instance was cloned from an unmarked one.
-    RowsRepaired,
+    RowsRepaired: Normal,
     /// A mark ended without a repair.
-    DifferenceCleared,
+    DifferenceCleared: Normal,
     /// Too few semi-sync replicas can be fenced for a safe failover (fo-2).
-    Blocked,
+    Blocked: Warning,
     /// No failover candidate has all the transactions of the others (fo-3).
-    Diverged,
+    Diverged: Warning,
     /// The failover candidates lack acknowledged transactions (fo-3).
-    AckedDataMissing,
+    AckedDataMissing: Warning,
     /// Acknowledged transactions may have been lost (docs/internals/clustering.md, section 11).
-    AckedDataUncertain,
+    AckedDataUncertain: Warning,
     /// An approval annotation was applied.
-    ConsentHandled,
+    ConsentHandled: Warning,
     /// An approval annotation does not match the cluster's state.
-    ConsentRefused,
+    ConsentRefused: Warning,
     /// The failover candidate cannot apply its relay log (fo-4).
-    ApplierBroken,
+    ApplierBroken: Warning,
     /// The HA record is older than one that an agent has seen (R4).
-    StatusBehind,
+    StatusBehind: Warning,
     /// `status.ha` cannot be parsed.
-    RecordUnreadable,
+    RecordUnreadable: Warning,
     /// A watched object cannot be deserialized.
-    ObjectUnreadable,
+    ObjectUnreadable: Warning,
     /// No operator leads the shard that the cluster's label names.
-    ShardInactive,
+    ShardInactive: Warning,
     /// The `adopt-volumes` annotation is malformed or has no effect.
-    AdoptionRefused,
+    AdoptionRefused: Warning,
     /// Commits are waiting for semi-sync replicas or the primary's disk.
-    WritesWaiting,
+    WritesWaiting: Warning,
     /// The primary's volume is full.
-    DiskFull,
+    DiskFull: Warning,
     /// Commits continue without enough semi-sync replicas, as the spec allows.
-    Unprotected,
-    DurabilityChanged,
+    Unprotected: Warning,
+    DurabilityChanged: Normal,
     /// The promotion of a standby was recorded.
-    StandbyPromoted,
+    StandbyPromoted: Normal,
     /// The demotion of a cluster to a standby was recorded.
-    ClusterDemoted,
+    ClusterDemoted: Normal,
     /// A comparison found that a standby differs from its source.
-    SourceDiffers,
+    SourceDiffers: Warning,
     /// The primary serves reads while writes are still disabled.
-    ReadsLetThrough,
+    ReadsLetThrough: Warning,
     /// An agent rejected a command.
-    OrderRefused,
+    OrderRefused: Warning,
     /// An agent command or API request failed.
-    ActionFailed,
+    ActionFailed: Warning,
     /// Another field manager owns a field that the operator needs to set.
-    FieldConflict,
+    FieldConflict: Warning,
     /// The operator forced ownership of a safety-critical field.
-    FieldTaken,
+    FieldTaken: Warning,
     /// The operator reverted a change to a field that no other manager owns.
-    FieldPutBack,
+    FieldPutBack: Warning,
     /// A Secret had an address that was generated in another namespace.
-    AddressCorrected,
+    AddressCorrected: Warning,
     /// An object is being updated in a loop.
-    ReconcileUnstable,
+    ReconcileUnstable: Warning,
     /// The operator reverted a change to an enforced MySQL variable.
-    SettingPutBack,
+    SettingPutBack: Warning,
     /// The spec is invalid.
-    SpecRefused,
+    SpecRefused: Warning,
     /// A configuration change is being applied without validation by mysqld.
-    SettingsNotTried,
+    SettingsNotTried: Warning,
     /// A restart, upgrade or volume replacement waits for the maintenance window.
-    MaintenancePostponed,
+    MaintenancePostponed: Normal,
     /// It starts, in the window or on request.
-    MaintenanceStarted,
+    MaintenanceStarted: Normal,
     /// `spec.maxDrainWait` has elapsed, although an eviction would still cause harm.
-    DrainWaitExpired,
+    DrainWaitExpired: Warning,
     /// Client sessions that blocked a replica's applier were ended.
-    ApplierUnblocked,
+    ApplierUnblocked: Warning,
     /// The spec refers to an object that does not exist.
-    ReferenceMissing,
+    ReferenceMissing: Warning,
     /// Reconciling the owned objects failed.
-    ReconcileFailed,
-    CertificateRenewed,
+    ReconcileFailed: Warning,
+    CertificateRenewed: Normal,
     /// A step in the replacement of the cluster's CA.
-    CaRotation,
+    CaRotation: Normal,
     /// A missing owned object was recreated.
-    ObjectCreated,
+    ObjectCreated: Normal,
     /// An owned object that is no longer needed was deleted.
-    ObjectDeleted,
+    ObjectDeleted: Normal,
     /// A Pod cannot start.
-    InstanceTrouble,
+    InstanceTrouble: Warning,
     /// An agent resumed the primary without an operator (docs/internals/clustering.md, section 12).
-    PrimaryResumedAlone,
+    PrimaryResumedAlone: Warning,
     /// An entry was added to `status.warnings`. Normally published under the warning's own reason.
-    ClusterWarning,
+    ClusterWarning: Warning,
     /// An agent corrected a problem. Normally published under the repair's own reason.
-    InstanceRepaired,
+    InstanceRepaired: Warning,
     /// The operator created a MySQLBackup.
-    BackupScheduled,
+    BackupScheduled: Normal,
     /// A backup Job was created.
-    BackupStarted,
+    BackupStarted: Normal,
     /// A backup Job was deleted before it finished, and will run again.
-    BackupPostponed,
+    BackupPostponed: Normal,
     /// A backup is in the store.
-    BackupSucceeded,
-    ArchivingResumed,
+    BackupSucceeded: Normal,
+    ArchivingResumed: Normal,
     /// The store has no earlier cluster to restore, so the cluster starts empty.
-    NoPredecessor,
+    NoPredecessor: Normal,
     /// The first restore Job was created.
-    RestoreStarted,
+    RestoreStarted: Normal,
     /// The cluster was initialized with the restored data.
-    RestoreSucceeded,
+    RestoreSucceeded: Normal,
     /// The operator created a MySQLBackup because the archive is interrupted.
-    BackupNeeded,
-    BackupFailed,
+    BackupNeeded: Warning,
+    BackupFailed: Warning,
     /// A backup is in the store, but its test restore failed.
-    BackupVerificationFailed,
+    BackupVerificationFailed: Warning,
     /// Scheduled backups are not being taken.
-    BackupMissed,
+    BackupMissed: Warning,
     /// The store has objects that none of the cluster's keys decrypts.
-    EncryptionKeyMissing,
+    EncryptionKeyMissing: Warning,
     /// Binlog archiving has been failing for a minute.
-    ArchivingFailed,
+    ArchivingFailed: Warning,
     /// A restore Job failed or cannot start.
-    RestoreFailed,
+    RestoreFailed: Warning,
     /// The restored data needs attention.
-    RestoreWarning,
+    RestoreWarning: Warning,
     /// A MySQLUser's connection Secret has a new password.
-    PasswordRotated,
+    PasswordRotated: Normal,
     /// A MySQLDatabase or MySQLUser has a problem. Published with the condition's reason.
-    NotReady,
+    NotReady: Warning,
     /// A MySQLDatabase or MySQLUser was deleted, but its object in MySQL was not dropped.
-    DropSkipped,
-}
-
-impl EventReason {
-    /// The `type` field of the Event.
-    pub fn event_type(self) -> EventType {
-        match self {
-            Self::ClusterBootstrapped
-            | Self::ClusterHealthy
-            | Self::AckersFenced
-            | Self::PrimaryElected
-            | Self::PrimaryPromoted
-            | Self::PrimaryOpened
-            | Self::FailoverCompleted
-            | Self::SwitchoverStarted
-            | Self::SwitchoverCompleted
-            | Self::InstanceRejoined
-            | Self::AckerRemoved
-            | Self::InstanceCreated
-            | Self::InstanceDeleted
-            | Self::InstanceLeaves
-            | Self::InstanceFenced
-            | Self::InstanceUnfenced
-            | Self::VolumeKept
-            | Self::VolumeExpanding
-            | Self::VolumeUsedAgain
-            | Self::VolumeGivenUp
-            | Self::VolumeDeleted
-            | Self::InstanceCloning
-            | Self::InstanceCloned
-            | Self::RepairStarted
-            | Self::RowsRepaired
-            | Self::DifferenceCleared
-            | Self::CertificateRenewed
-            | Self::CaRotation
-            | Self::DurabilityChanged
-            | Self::MaintenancePostponed
-            | Self::MaintenanceStarted
-            | Self::StandbyPromoted
-            | Self::ClusterDemoted
-            | Self::ErrantReconciled
-            | Self::TailKept
-            | Self::TailDropped
-            | Self::ObjectCreated
-            | Self::BackupScheduled
-            | Self::BackupStarted
-            | Self::BackupPostponed
-            | Self::BackupSucceeded
-            | Self::ArchivingResumed
-            | Self::NoPredecessor
-            | Self::RestoreStarted
-            | Self::RestoreSucceeded
-            | Self::PasswordRotated
-            | Self::ObjectDeleted => EventType::Normal,
-            Self::PrimarySuspected
-            | Self::WritersLed
-            | Self::VolumeBeingDeleted
-            | Self::VolumeStillProtected
-            | Self::ClusterDegraded
-            | Self::FailoverStarted
-            | Self::ResumeStarted
-            | Self::PrimaryFenced
-            | Self::SwitchoverRefused
-            | Self::TransitionAborted
-            | Self::JobFailed
-            | Self::TailArchived
-            | Self::TailTrimmed
-            | Self::ErrantUnproven
-            | Self::RowsDiffer
-            | Self::Blocked
-            | Self::Diverged
-            | Self::AckedDataMissing
-            | Self::AckedDataUncertain
-            | Self::ConsentHandled
-            | Self::ConsentRefused
-            | Self::FenceRefused
-            | Self::AnnotationUnknown
-            | Self::ApplierBroken
-            | Self::SourceDiffers
-            | Self::StatusBehind
-            | Self::RecordUnreadable
-            | Self::ObjectUnreadable
-            | Self::ShardInactive
-            | Self::AdoptionRefused
-            | Self::WritesWaiting
-            | Self::DiskFull
-            | Self::Unprotected
-            | Self::ReadsLetThrough
-            | Self::OrderRefused
-            | Self::ActionFailed
-            | Self::FieldConflict
-            | Self::FieldTaken
-            | Self::FieldPutBack
-            | Self::AddressCorrected
-            | Self::ReconcileUnstable
-            | Self::SettingPutBack
-            | Self::SpecRefused
-            | Self::SettingsNotTried
-            | Self::ReferenceMissing
-            | Self::ReconcileFailed
-            | Self::InstanceTrouble
-            | Self::ClusterWarning
-            | Self::InstanceRepaired
-            | Self::BackupNeeded
-            | Self::BackupFailed
-            | Self::BackupVerificationFailed
-            | Self::BackupMissed
-            | Self::EncryptionKeyMissing
-            | Self::ArchivingFailed
-            | Self::RestoreFailed
-            | Self::RestoreWarning
-            | Self::NotReady
-            | Self::DropSkipped
-            | Self::DrainWaitExpired
-            | Self::ApplierUnblocked
-            | Self::PrimaryResumedAlone => EventType::Warning,
-        }
-    }
-
-    /// The `reason` field of the Event.
-    pub fn name(self) -> &'static str {
-        self.into()
-    }
+    DropSkipped: Warning,
 }

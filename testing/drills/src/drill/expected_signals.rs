@@ -275,7 +275,7 @@ mod tests {
                 ExpectedSignals::OperatorLog { .. } | ExpectedSignals::Unaffected { .. } => &[],
             };
             for event in events {
-                let variant = format!("\n    {event},\n");
+                let variant = format!("\n    {event}: ");
                 assert!(catalogue.contains(&variant), "{fault}: {event}");
             }
         }
