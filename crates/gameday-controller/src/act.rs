@@ -7,6 +7,8 @@ use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
 use kube::core::Status;
 use kube::{Api, Resource, ResourceExt};
+use leader::api_error::{ApiStatus, unless_stale};
+use leader::api_in_namespace_of;
 use manifests::names;
 use serde_json::json;
 use verify::MysqlCredentials;
@@ -97,7 +99,7 @@ pub(crate) async fn execute_action(
         }
         // If the ConfigMap was deleted, there is no request to withdraw.
         Action::WithdrawOperatorFault => {
-            ignore_missing_or_replaced(operator_faults::set_fault_request(context, None).await)?;
+            unless_stale(operator_faults::set_fault_request(context, None).await)?;
             Ok(Vec::new())
         }
     }
@@ -113,10 +115,7 @@ pub(crate) fn post_params() -> PostParams {
 }
 
 pub(crate) fn patch_params() -> PatchParams {
-    PatchParams {
-        field_manager: Some(FIELD_MANAGER.to_owned()),
-        ..PatchParams::default()
-    }
+    PatchParams::apply(FIELD_MANAGER)
 }
 
 fn uid_precondition(uid: &str) -> DeleteParams {
@@ -126,21 +125,13 @@ fn uid_precondition(uid: &str) -> DeleteParams {
     })
 }
 
-/// Treats an object that was already deleted or replaced as success.
-fn ignore_missing_or_replaced(deleted: Result<(), ApiError>) -> Result<(), ApiError> {
-    match deleted {
-        Err(error) if error.is_not_found() || error.is_conflict() => Ok(()),
-        deleted => deleted,
-    }
-}
-
 async fn create_run(
     context: &Context,
     day: &GameDay,
     name: &str,
     spec: &GameDayRunSpec,
 ) -> ActionResult {
-    let runs: Api<GameDayRun> = namespaced_api(context, day);
+    let runs: Api<GameDayRun> = api_in_namespace_of(&context.client, day);
     let mut run = GameDayRun::new(name, spec.clone());
     run.metadata.owner_references = day.controller_owner_ref(&()).map(|owner| vec![owner]);
     let created = runs.create(&post_params(), &run).await;
@@ -156,9 +147,9 @@ async fn create_run(
 }
 
 async fn delete_run(context: &Context, day: &GameDay, name: &str, uid: &str) -> ActionResult {
-    let runs: Api<GameDayRun> = namespaced_api(context, day);
-    let deleted = runs.delete(name, &uid_precondition(uid)).await.map(drop);
-    ignore_missing_or_replaced(deleted.map_err(ApiError::wrap("delete", "GameDayRun", name)))?;
+    let runs: Api<GameDayRun> = api_in_namespace_of(&context.client, day);
+    let deleted = runs.delete(name, &uid_precondition(uid)).await;
+    unless_stale(deleted.map_err(ApiError::wrap("delete", "GameDayRun", name)))?;
     let note = format!("Deleted run {name} and its report to stay within spec.historyLimit.");
     Ok(vec![GameDayEvent::new(EventReason::RunDeleted, note)])
 }
@@ -168,7 +159,7 @@ async fn update_game_day_status(
     day: &GameDay,
     status: &GameDayStatus,
 ) -> ActionResult {
-    let days: Api<GameDay> = namespaced_api(context, day);
+    let days: Api<GameDay> = api_in_namespace_of(&context.client, day);
     let mut next = day.clone();
     next.status = Some(status.clone());
     let name = day.name_any();
@@ -184,7 +175,7 @@ async fn update_run_status(
     snapshot: &RunSnapshot,
     status: &GameDayRunStatus,
 ) -> ActionResult {
-    let runs: Api<GameDayRun> = namespaced_api(context, &snapshot.run);
+    let runs: Api<GameDayRun> = api_in_namespace_of(&context.client, &snapshot.run);
     let mut next = snapshot.run.clone();
     next.status = Some(status.clone());
     let name = snapshot.run.name_any();
@@ -220,7 +211,7 @@ async fn set_finalizer(
         "resourceVersion": run.resource_version(),
         "finalizers": finalizers,
     }});
-    let runs: Api<GameDayRun> = namespaced_api(context, run);
+    let runs: Api<GameDayRun> = api_in_namespace_of(&context.client, run);
     runs.patch(&name, &patch_params(), &Patch::Merge(patch))
         .await
         .map_err(ApiError::wrap(
@@ -317,18 +308,16 @@ async fn load_writer_target(
     snapshot: &RunSnapshot,
 ) -> Result<WriterTarget, ActionError> {
     let cluster = &snapshot.run.spec.run.cluster;
+    let namespace = snapshot.run.namespace().unwrap_or_default();
     let name = names::app_secret(cluster);
-    let secrets: Api<Secret> = namespaced_api(context, &snapshot.run);
+    let secrets: Api<Secret> = api_in_namespace_of(&context.client, &snapshot.run);
     let secret = secrets
         .get(&name)
         .await
         .map_err(ApiError::wrap("read", "Secret", &name))?;
     // A user-provided application Secret may have no CA certificate, or a different one.
     let ca_secret_name = names::game_day_secret(cluster);
-    let ca_secret = secrets
-        .get_opt(&ca_secret_name)
-        .await
-        .map_err(ApiError::wrap("read", "Secret", &ca_secret_name))?;
+    let ca_secret = context.read::<Secret>(&namespace, &ca_secret_name).await?;
     let key = |key: &'static str| match secret_value(&secret, key) {
         missing if missing.is_empty() => Err(ActionError::Account {
             secret: name.clone(),
@@ -339,7 +328,7 @@ async fn load_writer_target(
     let observed = snapshot.observed.cluster.as_ref();
     let instances = observed.map_or(0, |cluster| cluster.instances.len());
     Ok(WriterTarget {
-        namespace: snapshot.run.namespace().unwrap_or_default(),
+        namespace,
         cluster: cluster.clone(),
         instances: u32::try_from(instances).unwrap_or_default(),
         account: MysqlCredentials {
@@ -360,12 +349,9 @@ async fn delete_pod(
     instance: &str,
     uid: &str,
 ) -> ActionResult {
-    let pods: Api<Pod> = namespaced_api(context, &snapshot.run);
-    let deleted = pods
-        .delete(instance, &uid_precondition(uid))
-        .await
-        .map(drop);
-    ignore_missing_or_replaced(deleted.map_err(ApiError::wrap("delete", "Pod", instance)))?;
+    let pods: Api<Pod> = api_in_namespace_of(&context.client, &snapshot.run);
+    let deleted = pods.delete(instance, &uid_precondition(uid)).await;
+    unless_stale(deleted.map_err(ApiError::wrap("delete", "Pod", instance)))?;
     Ok(Vec::new())
 }
 
@@ -380,7 +366,7 @@ async fn evict_pod(
     instance: &str,
     uid: &str,
 ) -> ActionResult {
-    let pods: Api<Pod> = namespaced_api(context, &snapshot.run);
+    let pods: Api<Pod> = api_in_namespace_of(&context.client, &snapshot.run);
     let eviction = json!({
         "apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": instance},
         "deleteOptions": {"preconditions": {"uid": uid}},
@@ -396,7 +382,7 @@ async fn evict_pod(
             format!("The eviction was rejected and will be retried: {error}"),
         )]),
         evicted => {
-            ignore_missing_or_replaced(evicted)?;
+            unless_stale(evicted)?;
             Ok(Vec::new())
         }
     }
@@ -418,13 +404,4 @@ async fn send_fault_request(
     };
     let note = format!("The agent of {instance} failed to inject or revert a fault: {reason}");
     Ok(vec![GameDayEvent::new(EventReason::FaultRefused, note)])
-}
-
-fn namespaced_api<K, O>(context: &Context, object: &O) -> Api<K>
-where
-    K: Resource<Scope = k8s_openapi::NamespaceResourceScope, DynamicType = ()>,
-    O: ResourceExt,
-{
-    let namespace = object.namespace().unwrap_or_default();
-    Api::namespaced(context.client.clone(), &namespace)
 }

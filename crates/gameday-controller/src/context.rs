@@ -11,10 +11,11 @@ use gameday::Action;
 use gameday::drill::targets_operator;
 use gameday::observed::ConcurrentRun;
 use jiff::Timestamp;
-use kube::{Client, ResourceExt};
-use leader::CurrentTerm;
+use kube::{Api, Client, ResourceExt};
+use leader::{CurrentTerm, Namespaced};
 use tokio::time::Instant;
 
+use crate::error::ApiError;
 use crate::events::EventPublisher;
 use crate::metrics::Metrics;
 use crate::writers::WriterRegistry;
@@ -58,6 +59,17 @@ pub(crate) struct Context {
 }
 
 impl Context {
+    /// Reads an object from the API server, not from a cache.
+    pub(crate) async fn read<K: Namespaced>(
+        &self,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Option<K>, ApiError> {
+        let api: Api<K> = Api::namespaced(self.client.clone(), namespace);
+        let read = api.get_opt(name).await;
+        read.map_err(ApiError::wrap("read", K::kind(&()), name))
+    }
+
     /// Drops the state of a finished or deleted run.
     pub(crate) fn remove_run_state(&self, run: &str) {
         self.writers.remove_writer(run);

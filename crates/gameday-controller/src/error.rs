@@ -1,9 +1,11 @@
 //! Reconciliation errors, with their retry intervals and metric labels.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use dial::DialError;
 use leader::NotLeader;
+use leader::api_error::ApiStatus;
 
 use crate::agents::AgentRequestError;
 
@@ -11,7 +13,7 @@ use crate::agents::AgentRequestError;
 #[error("failed to {verb} {kind} {name}: {n}", n = error_message(source))]
 pub(crate) struct ApiError {
     verb: &'static str,
-    kind: &'static str,
+    kind: Cow<'static, str>,
     name: String,
     source: Box<kube::Error>,
 }
@@ -27,10 +29,10 @@ impl ApiError {
     /// Returns a closure for `map_err` that adds the request's details.
     pub(crate) fn wrap(
         verb: &'static str,
-        kind: &'static str,
+        kind: impl Into<Cow<'static, str>>,
         name: &str,
     ) -> impl FnOnce(kube::Error) -> Self {
-        let name = name.to_owned();
+        let (kind, name) = (kind.into(), name.to_owned());
         move |source| Self {
             verb,
             kind,
@@ -39,37 +41,22 @@ impl ApiError {
         }
     }
 
-    fn has_status_code(&self, code: u16) -> bool {
-        matches!(&*self.source, kube::Error::Api(status) if status.code == code)
-    }
-
-    /// The object was modified concurrently or already exists.
-    pub(crate) fn is_conflict(&self) -> bool {
-        self.has_status_code(409)
-    }
-
-    pub(crate) fn is_not_found(&self) -> bool {
-        self.has_status_code(404)
-    }
-
     /// Also returned when a PodDisruptionBudget blocks an eviction.
     pub(crate) fn is_too_many_requests(&self) -> bool {
-        self.has_status_code(429)
+        self.status_code() == Some(429)
     }
 
     /// Retrying will not help, for example after a denial by RBAC or an admission policy.
     pub(crate) fn is_permanent_rejection(&self) -> bool {
-        let is_client_error =
-            matches!(&*self.source, kube::Error::Api(status) if (400..500).contains(&status.code));
         // Authentication failures, timeouts, conflicts and rate limits are transient.
-        is_client_error
-            && ![401, 408, 409, 429]
-                .iter()
-                .any(|code| self.has_status_code(*code))
+        self.status_code()
+            .is_some_and(|code| (400..500).contains(&code) && ![401, 408, 409, 429].contains(&code))
     }
+}
 
-    pub(crate) fn is_forbidden(&self) -> bool {
-        self.has_status_code(403)
+impl ApiStatus for ApiError {
+    fn status_code(&self) -> Option<u16> {
+        self.source.status_code()
     }
 }
 

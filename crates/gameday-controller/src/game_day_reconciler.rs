@@ -81,11 +81,7 @@ async fn observe_game_day(
 ) -> Result<Option<(GameDay, ObservedGameDay)>, ObserveError> {
     let name = day.name_any();
     let namespace = day.namespace().unwrap_or_default();
-    let days: Api<GameDay> = Api::namespaced(context.client.clone(), &namespace);
-    let live = days
-        .get_opt(&name)
-        .await
-        .map_err(ApiError::wrap("read", "GameDay", &name))?;
+    let live = context.read::<GameDay>(&namespace, &name).await?;
     let Some(day) = live.filter(|day| day.metadata.deletion_timestamp.is_none()) else {
         return Ok(None);
     };

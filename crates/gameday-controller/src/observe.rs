@@ -13,6 +13,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Pod, Secret};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::{labels, names, quantity};
 use verify::MysqlCredentials;
 
@@ -162,18 +163,17 @@ impl<'c> RunObserver<'c> {
     }
 
     async fn read_api_snapshot(&self, rbac: &mut RbacCheck) -> Result<ApiSnapshot, ApiError> {
-        let client = &self.context.client;
+        let context = self.context;
+        let client = &context.client;
         let namespace = &self.namespace;
-        let maps: Api<ConfigMap> = Api::namespaced(client.clone(), &self.context.namespace);
-        let switch = maps
-            .get_opt(KILL_SWITCH_CONFIG_MAP)
-            .await
-            .map_err(ApiError::wrap("read", "ConfigMap", KILL_SWITCH_CONFIG_MAP))?;
+        let switch = context
+            .read::<ConfigMap>(&context.namespace, KILL_SWITCH_CONFIG_MAP)
+            .await?;
         let is_disabled = switch.is_some_and(|switch| {
             let off = switch.data.as_ref().and_then(|data| data.get("off"));
             off.is_none_or(|off| off != "false")
         });
-        let operator_state = OperatorFaultState::read(self.context).await?;
+        let operator_state = OperatorFaultState::read(context).await?;
 
         let namespaces: Api<Namespace> = Api::all(client.clone());
         let found = namespaces.get_opt(namespace).await;
@@ -185,18 +185,9 @@ impl<'c> RunObserver<'c> {
             .labels
             .and_then(|mut labels| labels.remove(labels::GAME_DAYS));
 
-        let clusters: Api<MySQLCluster> = Api::namespaced(client.clone(), namespace);
-        let cluster = clusters
-            .get_opt(&self.cluster)
-            .await
-            .map_err(ApiError::wrap("read", "MySQLCluster", &self.cluster));
-
-        let secrets: Api<Secret> = Api::namespaced(client.clone(), namespace);
+        let cluster = context.read(namespace, &self.cluster).await;
         let name = names::game_day_secret(&self.cluster);
-        let secret = secrets
-            .get_opt(&name)
-            .await
-            .map_err(ApiError::wrap("read", "Secret", &name));
+        let secret = context.read(namespace, &name).await;
 
         let pods: Api<Pod> = Api::namespaced(client.clone(), namespace);
         let selector = ListParams::default().labels(&labels::pod_selector_string(&self.cluster));
@@ -288,14 +279,11 @@ impl<'c> RunObserver<'c> {
             return Ok(false);
         };
         let name = names::app_secret(&self.cluster);
-        let secrets: Api<Secret> = Api::namespaced(self.context.client.clone(), &self.namespace);
-        match secrets.get_opt(&name).await {
+        match self.context.read::<Secret>(&self.namespace, &name).await {
             Ok(secret) => Ok(secret.is_some_and(|secret| app_credentials(&secret) != account)),
             // Revoked RBAC permissions abort the run through a separate check.
-            Err(error) => match ApiError::wrap("read", "Secret", &name)(error) {
-                error if error.is_forbidden() => Ok(false),
-                error => Err(error),
-            },
+            Err(error) if error.is_forbidden() => Ok(false),
+            Err(error) => Err(error),
         }
     }
 

@@ -26,13 +26,10 @@ const MAX_LEASE_AGE: SignedDuration = SignedDuration::from_secs(30);
 
 /// Whether the operator's Lease, in the controller's namespace, is held and recently renewed.
 async fn has_active_leader(context: &Context) -> Result<bool, ApiError> {
-    let leases: Api<Lease> = Api::namespaced(context.client.clone(), &context.namespace);
-    let lease = leases
-        .get_opt(OPERATOR_SERVICE_ACCOUNT)
-        .await
-        .map_err(ApiError::wrap("read", "Lease", OPERATOR_SERVICE_ACCOUNT))?
-        .and_then(|lease| lease.spec)
-        .unwrap_or_default();
+    let lease = context
+        .read::<Lease>(&context.namespace, OPERATOR_SERVICE_ACCOUNT)
+        .await?;
+    let lease = lease.and_then(|lease| lease.spec).unwrap_or_default();
     let is_held = lease
         .holder_identity
         .is_some_and(|holder| !holder.is_empty());
@@ -50,12 +47,9 @@ pub(crate) struct OperatorFaultState {
 
 impl OperatorFaultState {
     pub(crate) async fn read(context: &Context) -> Result<Self, ApiError> {
-        let maps: Api<ConfigMap> = Api::namespaced(context.client.clone(), &context.namespace);
-        let map = maps.get_opt(CONFIG_MAP).await.map_err(ApiError::wrap(
-            "read",
-            "ConfigMap",
-            CONFIG_MAP,
-        ))?;
+        let map = context
+            .read::<ConfigMap>(&context.namespace, CONFIG_MAP)
+            .await?;
         Ok(Self {
             data: map.and_then(|map| map.data).unwrap_or_default(),
             has_leader: has_active_leader(context).await?,

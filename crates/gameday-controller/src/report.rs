@@ -5,6 +5,8 @@ use gameday::scheduler;
 use k8s_openapi::api::core::v1::{ConfigMap, ObjectReference};
 use kube::api::ObjectMeta;
 use kube::{Api, Resource, ResourceExt};
+use leader::api_error::ApiStatus;
+use leader::api_in_namespace_of;
 use manifests::labels::COMPONENT;
 
 use crate::act::post_params;
@@ -148,8 +150,7 @@ pub(crate) async fn store_report(context: &Context, run: &GameDayRun) -> Result<
         data: Some([(REPORT_KEY.to_owned(), markdown)].into()),
         ..ConfigMap::default()
     };
-    let namespace = run.namespace().unwrap_or_default();
-    let config_maps: Api<ConfigMap> = Api::namespaced(context.client.clone(), &namespace);
+    let config_maps: Api<ConfigMap> = api_in_namespace_of(&context.client, run);
     let created = config_maps.create(&post_params(), &map).await;
     match created.map_err(ApiError::wrap("create", "ConfigMap", &name)) {
         Err(error) if error.is_conflict() => Ok(()),

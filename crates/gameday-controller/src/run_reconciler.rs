@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use api::{GameDayRun, RunPhase};
 use gameday::{Action, PlanStep, plan};
+use kube::ResourceExt;
 use kube::runtime::controller;
-use kube::{Api, ResourceExt};
 use tokio::time::Instant;
 
 use crate::act::{ActionTarget, execute_action};
 use crate::context::Context;
-use crate::error::{ApiError, ReconcileError};
+use crate::error::ReconcileError;
 use crate::observe::{RunSnapshot, observe_run};
 use crate::report;
 
@@ -22,14 +22,11 @@ pub(crate) type ReconcileResult = Result<controller::Action, ReconcileError>;
 
 pub(crate) async fn reconcile(run: Arc<GameDayRun>, context: Arc<Context>) -> ReconcileResult {
     let namespace = run.namespace().unwrap_or_default();
-    let runs: Api<GameDayRun> = Api::namespaced(context.client.clone(), &namespace);
     // Bypass the cache: a stale status could repeat a fault.
-    let name = run.name_any();
-    let live = runs
-        .get_opt(&name)
-        .await
-        .map_err(ApiError::wrap("read", "GameDayRun", &name))
-        .map_err(|error| ReconcileError::Observe(error.into()))?;
+    let live = context
+        .read::<GameDayRun>(&namespace, &run.name_any())
+        .await;
+    let live = live.map_err(|error| ReconcileError::Observe(error.into()))?;
     // A recreated run with the same name is reconciled when its watch event arrives.
     let Some(run) = live.filter(|live| live.uid() == run.uid()) else {
         context.remove_run_state(&run.uid().unwrap_or_default());

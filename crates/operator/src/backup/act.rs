@@ -8,8 +8,9 @@ use api::{MySQLBackup, MySQLBackupStatus, MySQLCluster};
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use katazuke_core::record::Ordinal;
-use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
+use kube::api::{DeleteParams, Patch, Preconditions};
 use kube::{Api, ResourceExt};
+use leader::api_in_namespace_of;
 use manifests::backup::predecessor::{self, effective_restore};
 use manifests::backup::scratch::Scratch;
 use manifests::backup::{self, BackupRequest};
@@ -27,7 +28,7 @@ use crate::k8s::Namespaced;
 use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
 use crate::k8s::apply::to_apply_patch;
 use crate::k8s::cache::ClusterKey;
-use crate::k8s::merge::merge_patch;
+use crate::k8s::merge::{merge_patch, patch_status_if_unchanged};
 use crate::k8s::ownership::is_owned_by;
 use crate::k8s::params::{patch_params, post_params};
 use crate::metrics::ErrorStep;
@@ -125,11 +126,7 @@ pub(super) fn api_error(operation: String) -> impl FnOnce(kube::Error) -> StepEr
 
 /// Returns `None` for Not Found and Conflict, which mean that the cache was stale.
 fn unless_stale<T>(result: kube::Result<T>, operation: String) -> Result<Option<T>, StepError> {
-    match result {
-        Ok(value) => Ok(Some(value)),
-        Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(None),
-        Err(error) => Err(api_error(operation)(error)),
-    }
+    leader::api_error::unless_stale(result).map_err(api_error(operation))
 }
 
 /// Patches the status if the MySQLBackup is unchanged. Returns the Event that was published on it.
@@ -138,15 +135,10 @@ pub(super) async fn set_record_status(
     backup: &MySQLBackup,
     status: &MySQLBackupStatus,
 ) -> Result<Option<ClusterEvent>, StepError> {
-    let patch = json!({
-        "metadata": {"resourceVersion": backup.resource_version()},
-        "status": merge_patch(&json!(backup.status), &json!(status)).unwrap_or(json!({})),
-    });
-    let params = patch_params(FieldManager::Backups);
+    let changes = merge_patch(&json!(backup.status), &json!(status)).unwrap_or(json!({}));
+    let result =
+        patch_status_if_unchanged(&context.client, backup, FieldManager::Backups, changes).await;
     let name = backup.name_any();
-    let namespace = backup.namespace().unwrap_or_default();
-    let api: Api<MySQLBackup> = Api::namespaced(context.client.clone(), &namespace);
-    let result = api.patch_status(&name, &params, &Patch::Merge(patch)).await;
     let written = unless_stale(result, format!("update the status of MySQLBackup {name}"))?;
     let event = written.and_then(|_| record_status::event(backup, status));
     if let Some(event) = &event {
@@ -302,7 +294,7 @@ impl StepExecutor<'_> {
             Some(_) => return Err(StepError::NameTaken(format!("PVC {name}"))),
             None => {}
         }
-        let params = PatchParams::apply(FieldManager::Volumes.name());
+        let params = patch_params(FieldManager::Volumes);
         let api = self.api::<PersistentVolumeClaim>();
         let result = api
             .patch(&name, &params, &Patch::Apply(to_apply_patch(&pvc)))
@@ -332,7 +324,6 @@ impl StepExecutor<'_> {
     }
 
     pub(super) fn api<K: Namespaced>(&self) -> Api<K> {
-        let namespace = self.cluster.namespace().unwrap_or_default();
-        Api::namespaced(self.context.client.clone(), &namespace)
+        api_in_namespace_of(&self.context.client, self.cluster)
     }
 }

@@ -9,6 +9,7 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::api::{ListParams, Patch};
 use kube::{Api, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::backup::POD_LABEL;
 use manifests::backup::scratch::{DEFAULT_CLASS, Scratch};
 use manifests::labels::SELECTED_NODE;
@@ -175,7 +176,7 @@ impl<'a> ScratchPvcs<'a> {
             }),
             Ok(None) => Ok(ClassTraits::default()),
             // An operator that manages only one namespace may not read StorageClasses.
-            Err(kube::Error::Api(status)) if status.code == 403 => Ok(ClassTraits {
+            Err(error) if error.is_forbidden() => Ok(ClassTraits {
                 may_retain: true,
                 can_expand: false,
             }),

@@ -9,12 +9,13 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::{ObjectReference, Pod, PodStatus, Service};
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointConditions, EndpointSlice};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::api::{Patch, PatchParams};
+use kube::api::Patch;
 use kube::{Api, Client, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::{FieldManager, labels};
 use tokio::time::Instant;
 
-use crate::k8s::params::delete_if_same_uid;
+use crate::k8s::params::{delete_if_same_uid, patch_params};
 use crate::k8s::write_limits::{ObjectPath, WriteRateLimiter};
 
 const SERVICE_NAME_LABEL: &str = "kubernetes.io/service-name";
@@ -95,7 +96,7 @@ impl FallbackEndpointSlice<'_> {
             let slice = object.name;
             return Err(EndpointSliceError::RateLimited { namespace, slice });
         }
-        let params = PatchParams::apply(FieldManager::Routing.name());
+        let params = patch_params(FieldManager::Routing);
         let patch = Patch::Apply(&slice);
         self.slice_api()
             .patch(&name, &params, &patch)
@@ -115,7 +116,7 @@ impl FallbackEndpointSlice<'_> {
         let params = delete_if_same_uid(&found);
         match slices.delete(&self.name(), &params).await {
             Ok(_) => Ok(true),
-            Err(kube::Error::Api(status)) if status.code == 404 => Ok(false),
+            Err(error) if error.is_not_found() => Ok(false),
             Err(error) => Err(failed(error)),
         }
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use api::MySQLCluster;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::{Api, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::labels;
 use serde_json::Value;
 use tokio::time::Instant;
@@ -30,9 +31,7 @@ pub(crate) async fn report_inactive_shards(context: Arc<Context>, namespace: Str
             let lease = match leases.get(&shard.lease_name()).await {
                 Ok(lease) => lease,
                 // The operator may read only the Leases of the installed shards.
-                Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => {
-                    Lease::default()
-                }
+                Err(error) if error.is_forbidden() || error.is_not_found() => Lease::default(),
                 Err(error) => {
                     tracing::warn!(%error, shard = shard.name(), "failed to read a shard's Lease");
                     continue;

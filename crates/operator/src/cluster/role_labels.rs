@@ -5,13 +5,14 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use kube::api::{Patch, PatchParams};
+use kube::api::Patch;
 use kube::{Api, Resource, ResourceExt};
 use manifests::{FieldManager, labels};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use crate::k8s::conflict::{conflicting_managers, last_external_manager};
+use crate::k8s::params::patch_params;
 
 pub(crate) const ROLE_LABEL_PATH: &str = ".metadata.labels.mysql.katazuke.dev/role";
 
@@ -37,7 +38,7 @@ where
         "apiVersion": K::api_version(&()), "kind": K::kind(&()),
         "metadata": {"name": name, "uid": uid, "labels": desired},
     });
-    let params = PatchParams::apply(FieldManager::Routing.name());
+    let params = patch_params(FieldManager::Routing);
     let mut others = Vec::new();
     let mut applied = match api.patch(name, &params, &Patch::Apply(&patch)).await {
         Err(kube::Error::Api(status)) if status.code == 409 => {
@@ -57,10 +58,6 @@ where
         // Another manager owns a label that must be removed.
         let exact_labels = BTreeMap::from(all);
         let patch = json!({"metadata": {"uid": uid, "labels": exact_labels}});
-        let params = PatchParams {
-            field_manager: params.field_manager,
-            ..PatchParams::default()
-        };
         let last_manager =
             last_external_manager(applied.managed_fields()).unwrap_or("another manager");
         others.push(last_manager.to_owned());

@@ -9,6 +9,7 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::api::Patch;
 use kube::{Api, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::labels::MIN_AVAILABLE_AFTER_HOLD;
 use manifests::{FieldManager, names};
 use serde_json::json;
@@ -75,7 +76,7 @@ async fn release(context: &Context, key: &ClusterKey, budget: &PodDisruptionBudg
     let params = patch_params(FieldManager::Disruption);
     match api.patch(&budget.name_any(), &params, &patch).await {
         Ok(_) => tracing::info!(cluster = %key, "released the PodDisruptionBudget"),
-        Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => {}
+        Err(error) if error.is_stale() => {}
         Err(error) => {
             tracing::warn!(cluster = %key, %error, "failed to release the PodDisruptionBudget");
         }

@@ -9,6 +9,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use kube::Client;
+use leader::api_error::ApiStatus;
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
@@ -116,7 +117,7 @@ pub(crate) async fn wait_for_current_crd(context: &Context, stop: &CancellationT
 
 /// Whether a retry may succeed. 403 and 404 mean that the schema is not available at all.
 fn is_transient(error: &kube::Error) -> bool {
-    !matches!(error, kube::Error::Api(status) if matches!(status.code, 403 | 404))
+    !error.is_forbidden() && !error.is_not_found()
 }
 
 async fn fetch_missing_fields(client: &Client) -> Result<Option<MissingCrdFields>, kube::Error> {

@@ -1,6 +1,13 @@
-//! Computes JSON merge patches (RFC 7386).
+//! Computes and sends JSON merge patches (RFC 7386).
 
-use serde_json::{Map, Value};
+use kube::api::Patch;
+use kube::{Api, Client, ResourceExt};
+use leader::api_in_namespace_of;
+use manifests::FieldManager;
+use serde_json::{Map, Value, json};
+
+use super::Namespaced;
+use super::params::patch_params;
 
 /// Returns the patch that turns `from` into `to`, or `None` if they are equal.
 pub fn merge_patch(from: &Value, to: &Value) -> Option<Value> {
@@ -23,6 +30,21 @@ pub fn merge_patch(from: &Value, to: &Value) -> Option<Value> {
         }
         (from, to) => (from != to).then(|| to.clone()),
     }
+}
+
+/// Merges `changes` into the status. Fails with a conflict unless `object` is the current version.
+pub(crate) async fn patch_status_if_unchanged<K: Namespaced>(
+    client: &Client,
+    object: &K,
+    manager: FieldManager,
+    changes: Value,
+) -> kube::Result<K> {
+    let api: Api<K> = api_in_namespace_of(client, object);
+    let params = patch_params(manager);
+    let patch =
+        json!({"metadata": {"resourceVersion": object.resource_version()}, "status": changes});
+    api.patch_status(&object.name_any(), &params, &Patch::Merge(patch))
+        .await
 }
 
 #[cfg(test)]

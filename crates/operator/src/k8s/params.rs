@@ -4,11 +4,9 @@ use kube::ResourceExt;
 use kube::api::{DeleteParams, PatchParams, PostParams, Preconditions};
 use manifests::FieldManager;
 
+/// Names the field manager, for a patch of any type.
 pub(crate) fn patch_params(manager: FieldManager) -> PatchParams {
-    PatchParams {
-        field_manager: Some(manager.name().to_owned()),
-        ..PatchParams::default()
-    }
+    PatchParams::apply(manager.name())
 }
 
 pub(crate) fn post_params(manager: FieldManager) -> PostParams {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client};
+use leader::api_error::ApiStatus;
 use tokio::time::{sleep, timeout};
 
 use crate::context::Context;
@@ -30,7 +31,7 @@ pub(crate) async fn poll_watched_namespace(context: Arc<Context>, client: Client
                 state
                     .send_if_modified(|it| std::mem::replace(it, is_terminating) != is_terminating);
             }
-            Ok(Err(kube::Error::Api(status))) if matches!(status.code, 403 | 404) => {
+            Ok(Err(error)) if error.is_forbidden() || error.is_not_found() => {
                 delay = RETRY_INTERVAL;
             }
             Ok(Err(error)) => tracing::debug!(%error, "failed to read the watched namespace"),

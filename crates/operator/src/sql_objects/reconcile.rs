@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{ObjectMeta, Patch, PostParams};
 use kube::{Api, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::FieldManager;
 use manifests::user::DROP_FINALIZER;
 use serde_json::json;
@@ -21,7 +22,7 @@ use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::Namespaced;
 use crate::k8s::api_error::is_namespace_terminating;
 use crate::k8s::cache::ClusterKey;
-use crate::k8s::merge::merge_patch;
+use crate::k8s::merge::{merge_patch, patch_status_if_unchanged};
 use crate::k8s::params::patch_params;
 use crate::metrics::ErrorStep;
 
@@ -69,8 +70,7 @@ impl<'a> Pass<'a> {
         match self.report(&resource, &readiness, conflicting_holder).await {
             Ok(()) => readiness.recheck_after,
             Err(error) => {
-                // Not Found and Conflict mean that the cache was stale.
-                if !matches!(&error, kube::Error::Api(it) if matches!(it.code, 404 | 409)) {
+                if !error.is_stale() {
                     let kind = K::kind(&());
                     let name = resource.name_any();
                     tracing::warn!(%kind, name, %error, "failed to update the status");
@@ -172,7 +172,7 @@ impl<'a> Pass<'a> {
         match self.api().create(&params, &probe).await {
             Ok(_) => Ok(false),
             Err(error) if is_namespace_terminating(&error) => Ok(true),
-            Err(kube::Error::Api(status)) if matches!(status.code, 400 | 403 | 422) => Ok(false),
+            Err(error) if error.is_rejected() => Ok(false),
             Err(error) => Err(Problem::api("check the namespace's phase", &error)),
         }
     }
@@ -207,13 +207,8 @@ impl<'a> Pass<'a> {
         let Some(changes) = merge_patch(&json!(before), &json!(status)) else {
             return Ok(());
         };
-        let version = resource.resource_version();
-        let patch = json!({"metadata": {"resourceVersion": version}, "status": changes});
-        let api = self.api::<K>();
-        let name = resource.name_any();
-        let params = patch_params(FieldManager::SqlObjects);
-        api.patch_status(&name, &params, &Patch::Merge(patch))
-            .await?;
+        let client = &self.context.client;
+        patch_status_if_unchanged(client, resource, FieldManager::SqlObjects, changes).await?;
         let mut conditions = before.conditions.iter();
         let is_repeated =
             conditions.any(|it| it.type_ == READY && it.reason == readiness.reason_name());

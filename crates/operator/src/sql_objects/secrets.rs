@@ -4,14 +4,15 @@
 use api::{KeyRef, MySQLUser};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::ResourceExt;
-use kube::api::{Patch, PatchParams};
+use kube::api::Patch;
+use leader::api_error::ApiStatus;
 use manifests::FieldManager;
 use manifests::user::{ROTATED_AT_ANNOTATION, USER_ANNOTATION};
 
 use super::readiness::{Problem, Reason};
 use super::reconcile::Pass;
 use crate::k8s::ownership::is_owned_by;
-use crate::k8s::params::delete_if_unchanged;
+use crate::k8s::params::{delete_if_unchanged, patch_params};
 
 /// Returns `None` if the key is missing or not UTF-8.
 pub(super) fn secret_text(secret: &Secret, key: &str) -> Option<String> {
@@ -68,7 +69,7 @@ pub(super) async fn apply_secret(
     mut desired: Secret,
     live: Option<&Secret>,
 ) -> Result<(), Problem> {
-    let mut params = PatchParams::apply(FieldManager::SqlObjects.name());
+    let mut params = patch_params(FieldManager::SqlObjects);
     if let Some(live) = live {
         if is_current(live, &desired) {
             return Ok(());
@@ -90,7 +91,7 @@ pub(super) async fn apply_secret(
             "resourceVersion": applied.resource_version(),
             "annotations": {ROTATED_AT_ANNOTATION: null},
         }});
-        let params = PatchParams::apply(FieldManager::SqlObjects.name());
+        let params = patch_params(FieldManager::SqlObjects);
         let patched = api.patch(&name, &params, &Patch::Merge(patch)).await;
         patched.map_err(|error| Problem::api(&format!("write Secret {name}"), &error))?;
     }
@@ -110,7 +111,7 @@ pub(super) async fn delete_secret(
     let params = delete_if_unchanged(&*secret);
     match pass.api::<Secret>().delete(name, &params).await {
         Ok(_) => Ok(()),
-        Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),
+        Err(error) if error.is_stale() => Ok(()),
         Err(error) => Err(Problem::api(&format!("delete Secret {name}"), &error)),
     }
 }

@@ -5,6 +5,7 @@ mod quota;
 use k8s_openapi::api::core::v1::{LimitRange, Pod, ResourceQuota};
 use kube::api::{ListParams, PostParams};
 use kube::{Api, Client, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::FieldManager;
 
 use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
@@ -39,13 +40,13 @@ pub(crate) async fn check(
     // validation and all other admission plugins. Only its text identifies a quota's refusal.
     let refusal = match pods.create(&params, pod).await {
         Ok(_) => None,
-        Err(kube::Error::Api(status)) if status.code == 409 => None,
+        Err(error) if error.is_conflict() => None,
         Err(kube::Error::Api(status)) if status.message.contains("exceeded quota") => {
             Some(status.message)
         }
         Err(error) if is_namespace_terminating(&error) => return Err(error.into()),
-        Err(kube::Error::Api(status)) if matches!(status.code, 400 | 403 | 422) => {
-            return Err(AdmissionError::Rejected(status.message.clone()));
+        Err(error) if error.is_rejected() => {
+            return Err(AdmissionError::Rejected(api_error_message(&error)));
         }
         Err(error) => return Err(error.into()),
     };
@@ -57,7 +58,7 @@ pub(crate) async fn check(
     let quotas: Api<ResourceQuota> = Api::namespaced(client.clone(), &namespace);
     let mut quotas = match quotas.list(&all).await {
         // The roles of earlier releases lack this permission. Each deletion is still checked.
-        Err(kube::Error::Api(status)) if status.code == 403 && fits_beside => return Ok(()),
+        Err(error) if error.is_forbidden() && fits_beside => return Ok(()),
         result => result?.items,
     };
     // OpenShift's ClusterResourceQuota refuses in the same words, but is not in the list.

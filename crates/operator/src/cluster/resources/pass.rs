@@ -9,6 +9,7 @@ use katazuke_core::record::Ordinal;
 use kube::{Api, Resource, ResourceExt};
 use tokio::time::Instant;
 
+use super::apply::kind;
 use super::error::ReconcileError;
 use crate::context::Context;
 use crate::events::ClusterEvent;
@@ -32,6 +33,12 @@ impl Pass<'_> {
         Api::namespaced(self.context.client.clone(), &self.key.namespace)
     }
 
+    /// Reads an object from the API server, not from a cache.
+    pub(super) async fn read<K: Namespaced>(self, name: &str) -> Result<Option<K>, ReconcileError> {
+        let read = self.api().get_opt(name).await;
+        read.map_err(|source| ReconcileError::api("read", kind::<K>(), name, source))
+    }
+
     pub(super) fn publish(self, event: ClusterEvent) {
         self.context.publish(self.resource, event);
     }
@@ -51,7 +58,7 @@ impl Pass<'_> {
         match self.write_delay(object) {
             None => Ok(()),
             Some(delay) => Err(ReconcileError::RateLimited {
-                kind: super::apply::kind::<K>(),
+                kind: kind::<K>(),
                 name: object.name_any(),
                 fields: fields.to_vec(),
                 delay,

@@ -20,8 +20,10 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use katazuke_core::observed::{OperatingMode, Role};
 use katazuke_core::record::{Ordinal, Record};
 use katazuke_core::{Action, AgentCommand, Judgement, Observed, Situation};
-use kube::api::{Patch, PatchParams};
+use kube::api::Patch;
 use kube::{Api, Client, ResourceExt};
+use leader::api_error::ApiStatus;
+use leader::api_in_namespace_of;
 use manifests::{ConflictPolicy, FieldManager, names};
 use serde_json::json;
 use tokio::sync::OnceCell;
@@ -182,7 +184,7 @@ async fn write_record(
             Ok(ActionOutcome::RecordWritten(Box::new(cluster)))
         }
         Ok(cluster) => Err(ActionError::RecordMutated(Box::new(cluster))),
-        Err(kube::Error::Api(status)) if status.code == 409 => Err(ActionError::RecordConflict),
+        Err(error) if error.is_conflict() => Err(ActionError::RecordConflict),
         Err(kube::Error::Api(status)) => {
             Err(match MissingCrdFields::from_strict_error(&status.message) {
                 Some(unknown) => ActionError::CrdOutdated(unknown),
@@ -468,7 +470,7 @@ async fn create_pvc(
         source,
     };
     let api: Api<PersistentVolumeClaim> = namespaced_api(ctx);
-    let params = PatchParams::apply(FieldManager::Volumes.name());
+    let params = patch_params(FieldManager::Volumes);
     let pvc = pvcs::size_new_pvc(ctx, &spec.cluster.storage, pvc)
         .await
         .map_err(failed)?;
@@ -539,14 +541,13 @@ async fn delete_pod(
     let params = delete_if_unchanged(&pod);
     match api.delete(&name, &params).await {
         Ok(_) => Ok(ActionOutcome::Applied),
-        Err(kube::Error::Api(status)) if status.code == 404 => Ok(ActionOutcome::Applied),
+        Err(error) if error.is_not_found() => Ok(ActionOutcome::Applied),
         // The Pod changed after it was read. The next pass retries.
-        Err(kube::Error::Api(status)) if status.code == 409 => Ok(ActionOutcome::Unchanged),
+        Err(error) if error.is_conflict() => Ok(ActionOutcome::Unchanged),
         Err(error) => Err(ActionError::DeletePod(error)),
     }
 }
 
 pub(super) fn namespaced_api<K: Namespaced>(ctx: &ActionContext<'_>) -> Api<K> {
-    let namespace = ctx.cluster.namespace().unwrap_or_default();
-    Api::namespaced(ctx.client.clone(), &namespace)
+    api_in_namespace_of(ctx.client, ctx.cluster)
 }

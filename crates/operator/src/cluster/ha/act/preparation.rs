@@ -4,6 +4,7 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use katazuke_core::record::{Ordinal, Record};
 use kube::api::Patch;
 use kube::{Api, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::{FieldManager, names};
 use serde_json::json;
 
@@ -101,9 +102,7 @@ pub(super) async fn delete_prepared_pvc(
         .await
     {
         Ok(_) => Ok(ActionOutcome::Applied),
-        Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => {
-            Ok(ActionOutcome::Unchanged)
-        }
+        Err(error) if error.is_stale() => Ok(ActionOutcome::Unchanged),
         Err(error) => Err(ActionError::PvcRequest(error)),
     }
 }

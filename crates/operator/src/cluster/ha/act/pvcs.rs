@@ -11,6 +11,7 @@ use katazuke_core::record::Ordinal;
 use katazuke_core::storage::replacement::Replacement;
 use kube::api::{ListParams, Patch};
 use kube::{Api, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::{FieldManager, labels, names};
 use serde_json::{Value, json};
 
@@ -155,7 +156,7 @@ pub(crate) async fn delete_pvc(
     let api: Api<PersistentVolumeClaim> = namespaced_api(ctx);
     match api.delete(&pvc.name_any(), &params).await {
         Ok(_) => Ok(ActionOutcome::Applied),
-        Err(kube::Error::Api(status)) if status.code == 404 => Ok(ActionOutcome::Unchanged),
+        Err(error) if error.is_not_found() => Ok(ActionOutcome::Unchanged),
         Err(error) => Err(ActionError::PvcRequest(error)),
     }
 }
@@ -223,7 +224,7 @@ pub(crate) async fn annotate_pvc(
         .await
     {
         Ok(_) => Ok(ActionOutcome::Applied),
-        Err(kube::Error::Api(status)) if status.code == 404 => Ok(ActionOutcome::Unchanged),
+        Err(error) if error.is_not_found() => Ok(ActionOutcome::Unchanged),
         Err(error) => Err(error),
     }
 }

@@ -21,10 +21,9 @@ use katazuke_core::observed::{ClientAccess, OperatingMode, Role, Seen, UnusedPvc
 use katazuke_core::{
     Judgement, Observed, Plan, Situation, pending_scale_down_reason, retention_seconds,
 };
-use kube::api::Patch;
-use kube::{Api, Client, ResourceExt};
+use kube::Client;
+use leader::api_error::unless_stale;
 use manifests::FieldManager;
-use serde_json::json;
 
 use super::decision::PassDecision;
 use super::error::PassError;
@@ -32,8 +31,7 @@ use super::events::rollback_archives;
 use super::notices::PublishedNotices;
 use crate::context::ResourceReport;
 use crate::context::backup::{BACKUP_STATE_UNKNOWN, BackupReport};
-use crate::k8s::merge::merge_patch;
-use crate::k8s::params::patch_params;
+use crate::k8s::merge::{merge_patch, patch_status_if_unchanged};
 use crate::model::maintenance::pending_message;
 use crate::model::record::RecordParseError;
 
@@ -224,22 +222,9 @@ pub(super) async fn patch_status(
     let Some(patch) = merge_patch(&from, &to) else {
         return Ok(None);
     };
-    let patch = json!({
-        "metadata": {"resourceVersion": base.resource_version()},
-        "status": patch,
-    });
-    let api: Api<MySQLCluster> =
-        Api::namespaced(client.clone(), &base.namespace().unwrap_or_default());
-    let params = patch_params(FieldManager::Status);
-    match api
-        .patch_status(&base.name_any(), &params, &Patch::Merge(patch))
-        .await
-    {
-        Ok(cluster) => Ok(Some(cluster)),
-        // The cluster was modified or deleted. The watch triggers another pass.
-        Err(kube::Error::Api(status)) if status.code == 409 || status.code == 404 => Ok(None),
-        Err(error) => Err(PassError::WriteStatus(error)),
-    }
+    let patched = patch_status_if_unchanged(client, base, FieldManager::Status, patch).await;
+    // If the cluster was modified or deleted, the watch triggers another pass.
+    unless_stale(patched).map_err(PassError::WriteStatus)
 }
 
 /// Whether the statuses are equal except for messages, which may contain elapsed times.

@@ -32,6 +32,7 @@ use crate::k8s::conflict::{
     last_manager_sentence,
 };
 use crate::k8s::ownership::controller;
+use crate::k8s::params::patch_params;
 use crate::k8s::write_limits::ObjectPath;
 use crate::k8s::{Namespaced, labels};
 use name_conflicts::get_checking_name_conflict;
@@ -345,7 +346,7 @@ impl<K: Resource<DynamicType = ()> + DeserializeOwned + Serialize + Clone + Debu
         applier: &mut Applier,
         mut value: Value,
     ) -> Result<(K, Vec<ApplyConflict>), ReconcileError> {
-        let unforced = PatchParams::apply(self.manager.name());
+        let unforced = patch_params(self.manager);
         let (applied, conflicting) = match self.patch(&value, &unforced).await {
             Ok(applied) => (applied, Vec::new()),
             Err(kube::Error::Api(status)) if status.code == 409 => {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use api::MySQLCluster;
 use k8s_openapi::api::apps::v1::Deployment;
-use kube::{Api, ResourceExt};
+use kube::ResourceExt;
 use manifests::{FieldManager, labels, names};
 
 use super::kind;
@@ -68,12 +68,7 @@ pub(crate) async fn get_checking_name_conflict<K: Namespaced>(
     let live = if let Some(cached) = cached {
         Some(cached)
     } else {
-        let api: Api<K> = pass.api();
-        let read = api
-            .get_opt(&name)
-            .await
-            .map_err(|source| ReconcileError::api("read", kind::<K>(), &name, source))?;
-        read.map(Arc::new)
+        pass.read::<K>(&name).await?.map(Arc::new)
     };
     let clusters = &pass.context.caches.clusters;
     let user = live.as_deref().and_then(|live| {

@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use kube::api::{DeleteParams, Preconditions};
 use kube::{Api, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::names;
 
 use super::kind;
@@ -17,6 +17,7 @@ use crate::cluster::resources::pass::Pass;
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::Namespaced;
 use crate::k8s::ownership::is_owned_by;
+use crate::k8s::params::delete_if_unchanged;
 use crate::model::validated_spec::ValidatedSpec;
 
 /// Prunes each kind independently.
@@ -99,12 +100,7 @@ async fn delete_if_owned<K: Namespaced>(
     name: &str,
     uid: Option<String>,
 ) -> Result<bool, ReconcileError> {
-    let to_error = |verb: &'static str, source: kube::Error| {
-        ReconcileError::api(verb, kind::<K>(), name, source)
-    };
-    let api: Api<K> = pass.api();
-    let live = api.get_opt(name).await;
-    let Some(live) = live.map_err(|error| to_error("read", error))? else {
+    let Some(live) = pass.read::<K>(name).await? else {
         return Ok(false);
     };
     if !is_owned_by(&live, pass.uid)
@@ -113,13 +109,10 @@ async fn delete_if_owned<K: Namespaced>(
     {
         return Ok(false);
     }
-    let params = DeleteParams::default().preconditions(Preconditions {
-        uid,
-        resource_version: live.resource_version(),
-    });
-    match api.delete(name, &params).await {
+    let api: Api<K> = pass.api();
+    match api.delete(name, &delete_if_unchanged(&live)).await {
         Ok(_) => Ok(true),
-        Err(kube::Error::Api(status)) if status.code == 404 => Ok(false),
-        Err(error) => Err(to_error("delete", error)),
+        Err(error) if error.is_not_found() => Ok(false),
+        Err(error) => Err(ReconcileError::api("delete", kind::<K>(), name, error)),
     }
 }

@@ -123,11 +123,7 @@ pub(crate) async fn may_restore_owners(
     if !orphaned {
         return Ok(true);
     }
-    let clusters: Api<MySQLCluster> = pass.api();
-    let live = clusters
-        .get_opt(&pass.key.name)
-        .await
-        .map_err(|source| ReconcileError::api("read", api::KIND, &pass.key.name, source))?;
+    let live = pass.read::<MySQLCluster>(&pass.key.name).await?;
     Ok(live.is_some_and(|live| {
         live.uid().as_deref() == Some(pass.uid) && live.metadata.deletion_timestamp.is_none()
     }))

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Api, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::{FieldManager, ValidatedCluster, image_check};
 
 use crate::cluster::resources::error::ReconcileError;
@@ -106,7 +107,7 @@ pub(crate) async fn reconcile_image_check(
     };
     match result {
         // The cache does not show an earlier request yet.
-        Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),
+        Err(error) if error.is_stale() => Ok(()),
         result => result.map_err(|source| ReconcileError::api(verb, "Pod", &name, source)),
     }
 }

@@ -3,6 +3,7 @@
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use katazuke_core::storage::terminating_pvc::retain_pv_command;
 use kube::{Api, ResourceExt};
+use leader::api_error::ApiStatus;
 
 use crate::cluster::resources::apply::kind;
 use crate::cluster::resources::error::ReconcileError;
@@ -29,25 +30,18 @@ pub(crate) async fn delete_adopted_cluster_pod(
         return Ok(());
     }
     let name = pod.name_any();
-    let api: Api<Pod> = pass.api();
-    let to_error = |verb: &'static str, source: kube::Error| {
-        ReconcileError::api(verb, kind::<Pod>(), &name, source)
-    };
     // Check the Pod's volumes on the live object, not the stripped cached copy.
-    let live = api
-        .get_opt(&name)
-        .await
-        .map_err(|source| to_error("read", source))?;
+    let live = pass.read::<Pod>(&name).await?;
     let Some(pod) = live.filter(blocks_adoption) else {
         return Ok(());
     };
     ensure_no_terminating_pvc(pass, &pod).await?;
     // The resource version precondition protects a Pod that has since gained an owner.
     let params = delete_if_unchanged(&pod);
-    match api.delete(&name, &params).await {
+    match pass.api::<Pod>().delete(&name, &params).await {
         Ok(_) => {}
-        Err(kube::Error::Api(status)) if status.code == 404 => return Ok(()),
-        Err(source) => return Err(to_error("delete", source)),
+        Err(error) if error.is_not_found() => return Ok(()),
+        Err(source) => return Err(ReconcileError::api("delete", "Pod", &name, source)),
     }
     let note = format!(
         "Deleted Pod {name} of the previous MySQLCluster so that this cluster can adopt its \

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::Patch;
 use kube::{Api, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::FieldManager;
 use manifests::autoscalers::{ANNOTATIONS, ClusterPhase, default_annotations};
 use serde_json::json;
@@ -37,7 +38,7 @@ pub(super) async fn update_annotations(
     let api: Api<Pod> = pass.api();
     match api.patch(&pod.name_any(), &params, &patch).await {
         // The Pod's change triggers another pass.
-        Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),
+        Err(error) if error.is_stale() => Ok(()),
         result => result.map(drop).map_err(|source| {
             ReconcileError::api("annotate", kind::<Pod>(), &pod.name_any(), source)
         }),

@@ -10,6 +10,7 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use katazuke_core::record::Ordinal;
 use katazuke_core::storage::preparation::PreparedState;
 use kube::{Api, ResourceExt};
+use leader::api_error::unless_stale;
 use manifests::volume_check::{self, Placement};
 use manifests::{FieldManager, InstanceGeneration, ValidatedCluster, labels, names};
 use tokio::time::Instant;
@@ -59,7 +60,7 @@ impl VolumeBinding {
             if !is_needed && pod.metadata.deletion_timestamp.is_none() {
                 let name = pod.name_any();
                 unless_stale(api.delete(&name, &delete_if_same_uid(&**pod)).await)
-                    .map_err(|source| ReconcileError::api("delete", "Pod", &name, *source))?;
+                    .map_err(|source| ReconcileError::api("delete", "Pod", &name, source))?;
             }
         }
         let Some((pvc, instance)) = unrecorded.filter(|(pvc, _)| {
@@ -139,12 +140,4 @@ fn unrecorded_pvc<'a>(
                 },
             ))
         })
-}
-
-/// Ignores an error that means only that the cache does not show an earlier request yet.
-fn unless_stale<T>(result: Result<T, kube::Error>) -> Result<(), Box<kube::Error>> {
-    match result {
-        Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),
-        result => result.map(drop).map_err(Box::new),
-    }
 }

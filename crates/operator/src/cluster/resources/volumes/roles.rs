@@ -2,6 +2,7 @@
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{Api, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::{ConflictPolicy, labels};
 
 use crate::cluster::resources::apply::{ApplyOutcome, kind, report_outcome};
@@ -50,7 +51,7 @@ async fn set_pvc_role(
             report_role_label_takeover(pass, kind, &name, labelled.previous_managers);
             Ok(())
         }
-        Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
+        Err(error) if error.is_not_found() => Ok(()),
         Err(source) => Err(ReconcileError::api("label", kind, &name, source)),
     }
 }

@@ -8,6 +8,7 @@ use k8s_openapi::api::storage::v1::StorageClass;
 use katazuke_core::storage::replacement::Replacement;
 use kube::Api;
 use kube::api::ListParams;
+use leader::api_error::ApiStatus;
 
 use super::is_used;
 use crate::cluster::pvc_replacement::classify;
@@ -47,7 +48,7 @@ async fn check_storage_class(pass: Pass<'_>, spec: &ValidatedSpec) -> Result<(),
             class: class.clone(),
         }),
         // An operator that manages only one namespace may not read StorageClasses.
-        Err(kube::Error::Api(status)) if status.code == 403 => require_bound_pvc(pass, class).await,
+        Err(error) if error.is_forbidden() => require_bound_pvc(pass, class).await,
         Err(source) => Err(ReconcileError::api("read", "StorageClass", class, source)),
     }
 }

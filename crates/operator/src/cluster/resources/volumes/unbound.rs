@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{Api, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::ValidatedCluster;
 
 use crate::cluster::resources::error::ReconcileError;
@@ -59,7 +60,7 @@ pub(super) async fn delete_if_obsolete(
             Ok(())
         }
         // The PVC changed after it was read, which triggers another pass.
-        Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),
+        Err(error) if error.is_stale() => Ok(()),
         Err(source) => Err(failed("delete", source)),
     }
 }

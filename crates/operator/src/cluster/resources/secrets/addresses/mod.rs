@@ -53,13 +53,8 @@ pub(crate) async fn application_secret(
     let name = names::app_secret(&pass.key.name);
     match pass.context.caches.secrets.get(pass.key, &name) {
         Some(cached) => Ok(Some(cached)),
-        None => Ok(read_live(pass, &name).await?.map(Arc::new)),
+        None => Ok(pass.read::<Secret>(&name).await?.map(Arc::new)),
     }
-}
-
-async fn read_live(pass: Pass<'_>, name: &str) -> Result<Option<Secret>, ReconcileError> {
-    let read = pass.api::<Secret>().get_opt(name).await;
-    read.map_err(|source| ReconcileError::api("read", "Secret", name, source))
 }
 
 fn is_connection_of_user(secret: &Secret) -> bool {
@@ -77,7 +72,7 @@ async fn correct_addresses(
     }
     let name = cached.name_any();
     // The cache does not store `managedFields`, which show the user's edits.
-    let Some(live) = read_live(pass, &name).await? else {
+    let Some(live) = pass.read::<Secret>(&name).await? else {
         return Ok(None);
     };
     let data = plan::corrections(&live, pass.key);

@@ -13,6 +13,7 @@ use api::ClusterWarning;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 use kube::api::Patch;
+use leader::api_error::ApiStatus;
 use manifests::{FieldManager, names};
 use serde_json::json;
 use time::OffsetDateTime;
@@ -156,7 +157,7 @@ async fn store(
             Ok(())
         }
         // The cache is behind, and its update triggers the next pass.
-        Err(kube::Error::Api(status)) if status.code == 409 => Ok(()),
+        Err(error) if error.is_conflict() => Ok(()),
         Err(source) => Err(ReconcileError::api("update", "Secret", &name, source)),
     }
 }

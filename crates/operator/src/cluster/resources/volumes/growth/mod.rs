@@ -13,6 +13,7 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use katazuke_core::conditions::Condition;
 use kube::api::Patch;
 use kube::{Api, ResourceExt};
+use leader::api_error::ApiStatus;
 use manifests::{FieldManager, labels};
 use serde_json::json;
 use tokio::time::Instant;
@@ -22,7 +23,7 @@ use crate::cluster::resources::owned_objects::OwnedObjects;
 use crate::cluster::resources::pass::Pass;
 use crate::context::disk_usages::DiskUsages;
 use crate::events::{ClusterEvent, EventReason};
-use crate::k8s::api_error::is_namespace_terminating;
+use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
 use crate::k8s::params::patch_params;
 use observe::{ObservedPvc, observe_pvcs};
 use plan::{Policy, Step, format_bytes, plan_growth};
@@ -233,16 +234,12 @@ async fn request_size(
     }
     let api: Api<PersistentVolumeClaim> = pass.api();
     let name = pvc.name_any();
-    let Err(error) = api.patch(&name, &params, &Patch::Merge(patch)).await else {
-        return Ok(Response::Accepted);
-    };
-    if let kube::Error::Api(status) = &error {
-        if matches!(status.code, 404 | 409) {
-            return Ok(Response::Stale);
+    match api.patch(&name, &params, &Patch::Merge(patch)).await {
+        Ok(_) => Ok(Response::Accepted),
+        Err(error) if error.is_stale() => Ok(Response::Stale),
+        Err(error) if error.is_rejected() && !is_namespace_terminating(&error) => {
+            Ok(Response::Rejected(api_error_message(&error)))
         }
-        if matches!(status.code, 400 | 403 | 422) && !is_namespace_terminating(&error) {
-            return Ok(Response::Rejected(status.message.clone()));
-        }
+        Err(error) => Err(ReconcileError::api("expand", "PVC", &name, error)),
     }
-    Err(ReconcileError::api("expand", "PVC", &name, error))
 }
