@@ -239,3 +239,15 @@ pub const PROGRESSING: &str = "Progressing";
 pub fn has_negative_polarity(kind: &str) -> bool {
     matches!(kind, "FieldConflict" | "Paused" | "ReconcileUnstable")
 }
+
+/// A condition's `lastTransitionTime`: the one in `previous` if the status is unchanged, or `now`.
+pub fn transition_time<'a>(
+    previous: impl IntoIterator<Item = &'a Condition>,
+    kind: &str,
+    status: &str,
+    now: Time,
+) -> Time {
+    let mut previous = previous.into_iter();
+    let unchanged = previous.find(|it| it.type_ == kind && it.status == status);
+    unchanged.map_or(now, |it| it.last_transition_time.clone())
+}

@@ -190,16 +190,14 @@ fn ready_condition(
     reason: &str,
     message: &str,
 ) -> Condition {
-    let mut conditions = observed.status.conditions.iter();
-    let before = conditions.find(|before| before.type_ == "Ready");
-    let since = before.filter(|before| before.status == status);
+    let previous = &observed.status.conditions;
     let now = Time(Timestamp::from_second(observed.now.as_second()).unwrap_or(observed.now));
     Condition {
         type_: "Ready".to_owned(),
         status: status.to_owned(),
         reason: reason.to_owned(),
         message: message.to_owned(),
-        last_transition_time: since.map_or(now, |before| before.last_transition_time.clone()),
+        last_transition_time: api::transition_time(previous, "Ready", status, now),
         observed_generation: Some(observed.generation),
     }
 }

@@ -40,7 +40,6 @@ impl ConditionState {
         previous: Option<&Condition>,
         now: i64,
     ) -> Condition {
-        let unchanged = previous.filter(|previous| condition_status(previous) == self.status);
         let status = match self.status {
             Some(true) => "True",
             Some(false) => "False",
@@ -51,8 +50,7 @@ impl ConditionState {
             status: status.to_owned(),
             reason: self.reason,
             message: self.message,
-            last_transition_time: unchanged
-                .map_or_else(|| to_time(now), |it| it.last_transition_time.clone()),
+            last_transition_time: api::transition_time(previous, kind, status, to_time(now)),
             observed_generation: None,
         }
     }

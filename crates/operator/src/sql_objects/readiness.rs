@@ -181,14 +181,13 @@ impl Readiness {
         };
         let position = status.conditions.iter().position(|it| it.type_ == READY);
         let previous = position.map(|index| status.conditions.remove(index));
-        let since = previous.filter(|previous| previous.status == value);
         let condition = Condition {
             type_: READY.to_owned(),
             status: value.to_owned(),
             reason: self.reason_name().to_owned(),
             message: self.message.clone(),
             observed_generation: status.observed_generation,
-            last_transition_time: since.map_or(Time(now), |it| it.last_transition_time),
+            last_transition_time: api::transition_time(&previous, READY, value, Time(now)),
         };
         status.conditions.insert(position.unwrap_or(0), condition);
     }

@@ -420,19 +420,12 @@ fn to_kube_condition(
     now: &Time,
 ) -> KubeCondition {
     let status = condition.status_str();
-    let since = previous
-        .iter()
-        .find(|previous| previous.type_ == condition.kind && previous.status == status)
-        .map_or_else(
-            || now.clone(),
-            |previous| previous.last_transition_time.clone(),
-        );
     KubeCondition {
         type_: condition.kind.to_owned(),
         status: status.to_owned(),
         reason: condition.reason.to_owned(),
         message: condition.message.clone(),
-        last_transition_time: since,
+        last_transition_time: api::transition_time(previous, condition.kind, status, now.clone()),
         observed_generation: generation,
     }
 }
