@@ -2,7 +2,7 @@
 //! status of each run.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use api::{GameDayRun, GameDayRunStatus, RunPhase};
@@ -12,7 +12,7 @@ use gameday::drill::targets_operator;
 use gameday::observed::ConcurrentRun;
 use jiff::Timestamp;
 use kube::{Api, Client, ResourceExt};
-use leader::{CurrentTerm, Namespaced};
+use leader::{CurrentTerm, Namespaced, lock};
 use tokio::time::Instant;
 
 use crate::error::ApiError;
@@ -75,7 +75,7 @@ impl Context {
         self.writers.remove_writer(run);
         self.throttle.remove(run);
         self.active_drills.remove(run);
-        self.run_slots.lock().remove(run);
+        lock(&self.run_slots.0).remove(run);
     }
 
     /// Drops the state of all deleted runs. A run whose finalizer a user removed disappears without
@@ -85,11 +85,9 @@ impl Context {
             return;
         };
         self.writers.retain_runs(&existing);
-        self.throttle.lock().retain(|uid, _| existing.contains(uid));
-        self.active_drills
-            .lock()
-            .retain(|uid, _| existing.contains(uid));
-        self.run_slots.lock().retain(|uid| existing.contains(uid));
+        lock(&self.throttle.0).retain(|uid, _| existing.contains(uid));
+        lock(&self.active_drills.0).retain(|uid, _| existing.contains(uid));
+        lock(&self.run_slots.0).retain(|uid| existing.contains(uid));
     }
 }
 
@@ -106,22 +104,18 @@ impl ActionThrottle {
         step: &Action,
         now: Instant,
     ) -> Option<Duration> {
-        let entries = self.lock();
+        let entries = lock(&self.0);
         let (_, at) = entries.get(uid).filter(|(last, _)| last == step)?;
         let retry_at = *at + ACTION_REPEAT_INTERVAL;
         (now < retry_at).then(|| retry_at - now)
     }
 
     pub(crate) fn record_action(&self, uid: &str, step: Action, now: Instant) {
-        self.lock().insert(uid.to_owned(), (step, now));
+        lock(&self.0).insert(uid.to_owned(), (step, now));
     }
 
     pub(crate) fn remove(&self, uid: &str) {
-        self.lock().remove(uid);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, (Action, Instant)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0).remove(uid);
     }
 }
 
@@ -132,7 +126,7 @@ pub(crate) struct ActiveDrills(Mutex<BTreeMap<String, ConcurrentRun>>);
 
 impl ActiveDrills {
     pub(crate) fn other_runs(&self, uid: &str) -> Vec<ConcurrentRun> {
-        runs_except(&self.lock(), uid)
+        runs_except(&lock(&self.0), uid)
     }
 
     /// Records a run's status. Returns false, recording nothing, if the run would start a drill and
@@ -145,7 +139,7 @@ impl ActiveDrills {
         observed: Option<&[ConcurrentRun]>,
     ) -> bool {
         let uid = run.uid().unwrap_or_default();
-        let mut entries = self.lock();
+        let mut entries = lock(&self.0);
         match status.phase {
             RunPhase::Injecting | RunPhase::Recovering | RunPhase::Undoing => {}
             RunPhase::Unseen
@@ -172,11 +166,7 @@ impl ActiveDrills {
     }
 
     fn remove(&self, uid: &str) {
-        self.lock().remove(uid);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, ConcurrentRun>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0).remove(uid);
     }
 }
 
@@ -190,7 +180,7 @@ pub(crate) struct RunConcurrencyLimiter(Mutex<BTreeSet<String>>);
 impl RunConcurrencyLimiter {
     /// Takes or releases a slot according to a run's stored phase.
     pub(crate) fn record_phase(&self, uid: &str, phase: RunPhase) {
-        let mut entries = self.lock();
+        let mut entries = lock(&self.0);
         match phase {
             RunPhase::Steadying
             | RunPhase::Injecting
@@ -212,7 +202,7 @@ impl RunConcurrencyLimiter {
         if before.phase != RunPhase::Waiting || next.phase != RunPhase::Steadying {
             return next;
         }
-        let mut entries = self.lock();
+        let mut entries = lock(&self.0);
         if entries.len() < MAX_CONCURRENT_RUNS {
             entries.insert(uid.to_owned());
             return next;
@@ -225,10 +215,6 @@ impl RunConcurrencyLimiter {
             why: Some(message),
             ..before.clone()
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,7 +2,7 @@
 //! writes to an observer and applies timeouts. A missing leadership check elsewhere therefore
 //! cannot cause a write during another leader's term. Reads and Lease updates are always allowed.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use tower::{BoxError, Layer, Service};
 
 use crate::lease::{LeaderTerm, NotLeader};
+use crate::lock;
 use crate::timeouts::{MAX_TIMEOUT, Timeouts};
 
 /// Timeout for lists, which may be large, and for establishing a watch.
@@ -82,10 +83,6 @@ pub struct LeaderOnlyService<S> {
     inner: S,
     layer: LeaderOnlyLayer,
     timeouts: Arc<Mutex<Timeouts>>,
-}
-
-fn lock(timeouts: &Mutex<Timeouts>) -> MutexGuard<'_, Timeouts> {
-    timeouts.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl<S, B> Service<Request<Body>> for LeaderOnlyService<S>

@@ -11,9 +11,11 @@ pub mod lease;
 mod lease_timing;
 mod namespaced;
 pub mod process;
+mod sync;
 mod timeouts;
 
 pub use leader_only::{CurrentTerm, LeaderOnlyLayer, RequestClass, WriteObserver};
 pub use lease::{LeaderElector, LeaderTerm, NotLeader};
 pub use namespaced::{Namespaced, api_in_namespace_of};
 pub use process::ProcessError;
+pub use sync::lock;

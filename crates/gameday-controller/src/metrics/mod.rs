@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use api::{DrillRecord, GameDay, GameDayRun, GameDayRunStatus, RunPhase, Verdict};
@@ -13,7 +13,7 @@ use http::Method;
 use kube::ResourceExt;
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::{self, Store};
-use leader::WriteObserver;
+use leader::{WriteObserver, lock};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{
     DescriptorEncoder, EncodeGaugeValue, EncodeLabelSet, EncodeMetric,
@@ -100,12 +100,12 @@ pub(crate) type ReflectorStores = (
 
 impl ResourceCache {
     pub(crate) fn set_stores(&self, stores: Option<ReflectorStores>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = stores;
+        *lock(&self.0) = stores;
     }
 
     /// Whether the initial list of runs has completed.
     pub(crate) fn has_synced(&self) -> bool {
-        let stores = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let stores = lock(&self.0);
         stores
             .as_ref()
             .is_some_and(|(runs, _)| is_store_ready(runs))
@@ -113,7 +113,7 @@ impl ResourceCache {
 
     /// The UIDs of all GameDayRuns and GameDays, or `None` until both caches have synced.
     pub(crate) fn uids(&self) -> Option<BTreeSet<String>> {
-        let stores = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let stores = lock(&self.0);
         let (runs, days) = stores.as_ref()?;
         if !is_store_ready(runs) || !is_store_ready(days) {
             return None;
@@ -128,7 +128,7 @@ impl ResourceCache {
     }
 
     fn snapshot(&self) -> (Vec<Arc<GameDayRun>>, Vec<Arc<GameDay>>) {
-        let stores = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let stores = lock(&self.0);
         let all = stores
             .as_ref()
             .map(|(runs, days)| (readable_objects(runs), readable_objects(days)));

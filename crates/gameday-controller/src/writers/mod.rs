@@ -8,12 +8,13 @@ mod stats;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use gameday::observed::{VerificationResult, WriteStats, WriterStatus};
 use jiff::Timestamp;
+use leader::lock;
 use tokio::sync::{mpsc, watch};
 use tokio_util::task::AbortOnDropHandle;
 use verify::{
@@ -108,10 +109,6 @@ enum WriterPhase {
     Verified(VerificationResult),
     /// The history was lost, so the writes cannot be verified.
     HistoryLost,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl WriterRegistry {

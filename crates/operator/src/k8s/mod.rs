@@ -12,11 +12,5 @@ pub(crate) mod ownership;
 pub(crate) mod params;
 pub mod write_limits;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 pub use leader::Namespaced;
-
-/// Ignores poisoning, because a task that panics is restarted with the same shared state.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
+pub(crate) use leader::lock;
