@@ -125,6 +125,17 @@ pub struct ClusterWarning {
     pub instances: Vec<String>,
 }
 
+impl ClusterWarning {
+    /// A warning that concerns the whole cluster.
+    pub fn new(reason: &str, message: impl Into<String>) -> Self {
+        Self {
+            reason: reason.to_owned(),
+            message: message.into(),
+            instances: Vec::new(),
+        }
+    }
+}
+
 /// The status of one instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]

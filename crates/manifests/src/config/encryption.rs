@@ -54,14 +54,13 @@ pub(super) fn warning(settings: &BTreeMap<String, String>) -> Option<ClusterWarn
         .iter()
         .filter_map(|(key, value)| unsupported_part(key, value).map(str::to_owned))
         .collect();
-    (!parts.is_empty()).then(|| ClusterWarning {
-        reason: "EncryptionUnsupported".to_owned(),
-        message: format!(
+    (!parts.is_empty()).then(|| {
+        let message = format!(
             "mysqld encrypts no data despite {}. CREATE TABLE fails in a database that defaults to \
              encryption. {ADVICE}, and remove these settings.",
             super::abbreviate(&parts).join(", ")
-        ),
-        instances: Vec::new(),
+        );
+        ClusterWarning::new("EncryptionUnsupported", message)
     })
 }
 

@@ -127,15 +127,14 @@ impl ImportedFile {
     }
 
     pub(super) fn warning(&self) -> Option<ClusterWarning> {
-        (!self.ignored.is_empty()).then(|| ClusterWarning {
-            reason: "SettingsIgnored".to_owned(),
-            message: format!(
+        (!self.ignored.is_empty()).then(|| {
+            let message = format!(
                 "Parts of the option file in spec.configMapRef have no effect: {}. Katazuke sets \
                  paths and addresses itself and reads no other files. Remove these lines, and copy \
                  any settings you need into [mysqld].",
                 abbreviate(&self.ignored).join(", ")
-            ),
-            instances: Vec::new(),
+            );
+            ClusterWarning::new("SettingsIgnored", message)
         })
     }
 }

@@ -44,16 +44,13 @@ pub(super) fn warning(
     let sizes = buffers
         .iter()
         .map(|(name, bytes)| format!("{name} ({} MiB)", bytes / MIB));
-    Some(ClusterWarning {
-        reason: "MemoryLimitTooLow".to_owned(),
-        message: format!(
-            "The memory limit of {} is too low for {} plus at least {OVERHEAD_MIB} MiB for the \
-             server. mysqld can be OOM-killed under load. {action} spec.resources.limits.memory to \
-             at least {}Mi.",
-            limit.0,
-            sizes.collect::<Vec<_>>().join(", "),
-            (needed + MIB - 1) / MIB
-        ),
-        instances: Vec::new(),
-    })
+    let message = format!(
+        "The memory limit of {} is too low for {} plus at least {OVERHEAD_MIB} MiB for the \
+         server. mysqld can be OOM-killed under load. {action} spec.resources.limits.memory to \
+         at least {}Mi.",
+        limit.0,
+        sizes.collect::<Vec<_>>().join(", "),
+        (needed + MIB - 1) / MIB
+    );
+    Some(ClusterWarning::new("MemoryLimitTooLow", message))
 }

@@ -24,24 +24,22 @@ pub(super) fn warnings(cluster: &ValidatedCluster) -> Vec<ClusterWarning> {
         },
     });
     let sizes = find_quantities("spec", &spec, is_small_size);
-    let sizes = (!sizes.is_empty()).then(|| ClusterWarning {
-        reason: "SizeTooSmall".to_owned(),
-        message: format!(
+    let sizes = (!sizes.is_empty()).then(|| {
+        let message = format!(
             "Sizes are less than 1Mi: {}. Kubernetes reads a number without a unit as bytes, and m \
              as thousandths of a byte. Use Mi or Gi.",
             sizes.join(", ")
-        ),
-        instances: Vec::new(),
+        );
+        ClusterWarning::new("SizeTooSmall", message)
     });
     let cpus = find_quantities("spec", &spec, is_large_cpu);
-    let cpus = (!cpus.is_empty()).then(|| ClusterWarning {
-        reason: "CpuTooLarge".to_owned(),
-        message: format!(
+    let cpus = (!cpus.is_empty()).then(|| {
+        let message = format!(
             "Amounts exceed {CPUS_MAX} CPUs: {}. Such a limit restricts nothing, and such a request \
              fits no node. Write millicores with a lowercase m, such as 500m.",
             cpus.join(", ")
-        ),
-        instances: Vec::new(),
+        );
+        ClusterWarning::new("CpuTooLarge", message)
     });
     sizes.into_iter().chain(cpus).collect()
 }

@@ -76,26 +76,20 @@ pub(crate) fn encryption_off_warning(
     let restore = cluster.spec.restore.as_ref();
     let was_encrypted = restore.is_some_and(|it| it.store.encryption_secret_name.is_some());
     if was_encrypted && cluster.spec.backup.is_some() && secret_name(cluster).is_none() {
-        return Some(ClusterWarning {
-            reason: TURNED_OFF.to_owned(),
-            message:
-                "The restored backups are encrypted, but this cluster's own are not, so anyone \
-                      who can read the store can read all data. Set \
-                      spec.backup.store.encryptionSecretName too."
-                    .to_owned(),
-            instances: Vec::new(),
-        });
+        let message = "The restored backups are encrypted, but this cluster's own are not, so \
+                       anyone who can read the store can read all data. Set \
+                       spec.backup.store.encryptionSecretName too.";
+        return Some(ClusterWarning::new(TURNED_OFF, message));
     }
     let keys = status?.encryption.as_ref()?;
     let is_off = secret_name(cluster).is_none() && keys.current_key.is_none();
-    (is_off && !keys.needed_keys.is_empty()).then(|| ClusterWarning {
-        reason: TURNED_OFF.to_owned(),
-        message: "New backups and binary logs are no longer encrypted, so anyone who can read the \
-                  store can read all data. Set spec.backup.store.encryptionSecretName again. If \
-                  this is intended, keep the keys in status.backup.encryption.neededKeys: a \
-                  restore of an earlier time needs them."
-            .to_owned(),
-        instances: Vec::new(),
+    (is_off && !keys.needed_keys.is_empty()).then(|| {
+        let message = "New backups and binary logs are no longer encrypted, so anyone who can \
+                       read the store can read all data. Set \
+                       spec.backup.store.encryptionSecretName again. If this is intended, keep \
+                       the keys in status.backup.encryption.neededKeys: a restore of an earlier \
+                       time needs them.";
+        ClusterWarning::new(TURNED_OFF, message)
     })
 }
 
@@ -107,15 +101,14 @@ pub(crate) fn recovery_key_warning(
     let secret = secret_name(cluster)?;
     let keys = status?.encryption.as_ref()?;
     let has_none = keys.current_key.is_some() && keys.recovery_keys.is_empty();
-    (has_none && !keys.removed_recovery_keys.is_empty()).then(|| ClusterWarning {
-        reason: RECOVERY_KEY_REMOVED.to_owned(),
-        message: format!(
+    (has_none && !keys.removed_recovery_keys.is_empty()).then(|| {
+        let message = format!(
             "Secret {secret} no longer has a recovery key, so only its current key decrypts new \
              backups and binary logs. Unless this is intended, add the public key {} to \
              recipients in that Secret again.",
             keys.removed_recovery_keys.join(" or ")
-        ),
-        instances: Vec::new(),
+        );
+        ClusterWarning::new(RECOVERY_KEY_REMOVED, message)
     })
 }
 

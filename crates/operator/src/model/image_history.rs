@@ -234,14 +234,11 @@ impl ImageHistory {
                  running version."
             )
         };
-        Some(ClusterWarning {
-            reason: "UnsupportedMySQLSeries".to_owned(),
-            message: format!(
-                "The cluster runs MySQL {series}. Katazuke supports only {OLDEST_SERIES} and \
-                 {NEWEST_SERIES}, so failover, backups and restores are untested with it. {action}"
-            ),
-            instances: Vec::new(),
-        })
+        let message = format!(
+            "The cluster runs MySQL {series}. Katazuke supports only {OLDEST_SERIES} and \
+             {NEWEST_SERIES}, so failover, backups and restores are untested with it. {action}"
+        );
+        Some(ClusterWarning::new("UnsupportedMySQLSeries", message))
     }
 
     /// Records that `desired` replaces `previous` as the accepted spec.

@@ -45,16 +45,15 @@ pub(crate) fn architecture_warning(pass: Pass<'_>) -> Option<ClusterWarning> {
         .into_iter()
         .map(|(name, pods)| format!("{} on {name}", pods.join(", ")))
         .collect();
-    (groups.len() > 1).then(|| ClusterWarning {
-        reason: "MixedArchitectures".to_owned(),
-        message: format!(
+    (groups.len() > 1).then(|| {
+        let message = format!(
             "The instances run on different CPU architectures: {}. MySQL cannot clone between \
              them, so new replicas, repairs and backups can fail. Set {} in \
              spec.podTemplate.nodeSelector to the primary's architecture.",
             groups.join("; "),
             labels::ARCHITECTURE
-        ),
-        instances: Vec::new(),
+        );
+        ClusterWarning::new("MixedArchitectures", message)
     })
 }
 

@@ -30,7 +30,7 @@ pub(super) fn unavailable(live: &Deployment) -> ClusterWarning {
     };
     let message =
         format!("No proxy Pod is available, so clients cannot connect to Service {name}. {advice}");
-    warning(UNAVAILABLE, message)
+    ClusterWarning::new(UNAVAILABLE, message)
 }
 
 pub(super) fn needs_restart(cluster: &MySQLCluster) -> ClusterWarning {
@@ -39,7 +39,7 @@ pub(super) fn needs_restart(cluster: &MySQLCluster) -> ClusterWarning {
         "An instance runs the agent of an earlier release, which rejects proxies, so no proxy is \
          created yet. Run: kubectl katazuke restart {name} --namespace {namespace}"
     );
-    warning("ProxyNeedsRestart", message)
+    ClusterWarning::new("ProxyNeedsRestart", message)
 }
 
 pub(super) fn agent_outdated(cluster: &MySQLCluster) -> ClusterWarning {
@@ -50,7 +50,7 @@ pub(super) fn agent_outdated(cluster: &MySQLCluster) -> ClusterWarning {
          through older ones such programs can return wrong results. Run: kubectl katazuke restart \
          {name} --namespace {namespace}"
     );
-    warning("ProxyAgentOutdated", message)
+    ClusterWarning::new("ProxyAgentOutdated", message)
 }
 
 pub(super) fn update_pending(name: &str, delay: Delay) -> ClusterWarning {
@@ -66,7 +66,7 @@ pub(super) fn update_pending(name: &str, delay: Delay) -> ClusterWarning {
     let message = format!(
         "The Pods of Deployment {name} keep their previous settings, and will be replaced {when}"
     );
-    warning("ProxyUpdatePending", message)
+    ClusterWarning::new("ProxyUpdatePending", message)
 }
 
 pub(super) fn restart_waits(name: &str) -> ClusterWarning {
@@ -75,13 +75,5 @@ pub(super) fn restart_waits(name: &str) -> ClusterWarning {
         "The rolling restart waits up to {minutes} minutes for the rollout of Deployment {name}. \
          No action is needed."
     );
-    warning("RestartWaitsForProxy", message)
-}
-
-fn warning(reason: &str, message: String) -> ClusterWarning {
-    ClusterWarning {
-        reason: reason.to_owned(),
-        message,
-        instances: Vec::new(),
-    }
+    ClusterWarning::new("RestartWaitsForProxy", message)
 }

@@ -181,11 +181,10 @@ impl AppSecret {
 
 pub(crate) fn grace_period_warning(spec: &MySQLClusterSpec) -> Option<ClusterWarning> {
     let seconds = spec.password.as_ref()?.grace_period_seconds()?;
-    Some(ClusterWarning {
-        reason: "GracePeriodTooShort".to_owned(),
-        message: crate::password::short_grace_period(seconds)?,
-        instances: Vec::new(),
-    })
+    Some(ClusterWarning::new(
+        "GracePeriodTooShort",
+        crate::password::short_grace_period(seconds)?,
+    ))
 }
 
 /// Reads and validates the Secret that `spec.appAccount.secretName` names.

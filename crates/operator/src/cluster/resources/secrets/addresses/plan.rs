@@ -84,16 +84,15 @@ pub(super) fn warning(
         let other = named.find(|named| named != cluster);
         found.extend(other.map(|other| format!("{other} in {key}")));
     }
-    (!found.is_empty()).then(|| ClusterWarning {
-        reason: "SecretNamesAnotherCluster".to_owned(),
-        message: format!(
+    (!found.is_empty()).then(|| {
+        let message = format!(
             "Secret {} has the address of another cluster: {}. Clients that use it read and \
              write that cluster's data. Unless this is intended, change the address to {}.",
             secret.name_any(),
             Vec::from_iter(found).join(", "),
             names::primary_host(&cluster.namespace, &cluster.name)
-        ),
-        instances: Vec::new(),
+        );
+        ClusterWarning::new("SecretNamesAnotherCluster", message)
     })
 }
 

@@ -129,11 +129,7 @@ impl CaRotation {
     }
 
     fn warn(&mut self, reason: &str, message: String) {
-        self.warning = Some(ClusterWarning {
-            reason: reason.to_owned(),
-            message,
-            instances: Vec::new(),
-        });
+        self.warning = Some(ClusterWarning::new(reason, message));
     }
 }
 

@@ -128,15 +128,12 @@ pub(crate) fn server_certificate_warning(pass: Pass<'_>) -> Option<ClusterWarnin
     let secret = pass.context.caches.secrets.get(pass.key, &name)?;
     let certificate = secret_value(&secret, layout::TLS_SERVER_CERT)?;
     let expiry = supplied::overdue_expiry(&certificate, pass.context.certificate_time())?;
-    Some(ClusterWarning {
-        reason: "ServerCertificateExpiring".to_owned(),
-        message: format!(
-            "The certificate from spec.tls.secretName expires on {}. Clients that trust only \
-             its CA then cannot connect. Renew it.",
-            expiry.date()
-        ),
-        instances: Vec::new(),
-    })
+    let message = format!(
+        "The certificate from spec.tls.secretName expires on {}. Clients that trust only \
+         its CA then cannot connect. Renew it.",
+        expiry.date()
+    );
+    Some(ClusterWarning::new("ServerCertificateExpiring", message))
 }
 
 /// Returns a warning if proxies present a user-supplied certificate that lacks their name.
@@ -145,13 +142,12 @@ pub(crate) fn proxy_certificate_warning(pass: Pass<'_>) -> Option<ClusterWarning
     let secret = pass.context.caches.secrets.get(pass.key, &name)?;
     let certificate = secret_value(&secret, layout::TLS_SERVER_CERT)?;
     let host = names::proxy_host(&pass.key.namespace, &pass.key.name);
-    (!supplied::covers(&certificate, &host)).then(|| ClusterWarning {
-        reason: "ProxyNameNotInCertificate".to_owned(),
-        message: format!(
+    (!supplied::covers(&certificate, &host)).then(|| {
+        let message = format!(
             "The certificate from spec.tls.secretName does not cover {host}. Clients that verify \
              this name cannot connect to the proxy. Add it to the certificate."
-        ),
-        instances: Vec::new(),
+        );
+        ClusterWarning::new("ProxyNameNotInCertificate", message)
     })
 }
 

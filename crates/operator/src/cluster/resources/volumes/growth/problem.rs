@@ -83,11 +83,7 @@ impl GrowthProblem {
     }
 
     pub(super) fn warning(&self) -> ClusterWarning {
-        ClusterWarning {
-            reason: self.reason().to_owned(),
-            message: self.message(),
-            instances: Vec::new(),
-        }
+        ClusterWarning::new(self.reason(), self.message())
     }
 }
 
