@@ -20,5 +20,5 @@ mod print_differences;
 mod print_first_start;
 mod print_snapshot;
 
-pub use print::{format_gtids, format_plan};
-pub use print_snapshot::format_snapshot;
+pub use print::{format_gtids, format_plan, format_uuid, role_keyword};
+pub use print_snapshot::{Token, format_snapshot, instance_tokens};

@@ -23,7 +23,7 @@ pub fn format_plan(cluster: &str, plan: &Plan) -> String {
     }
 }
 
-pub(super) fn role_keyword(role: Role) -> &'static str {
+pub fn role_keyword(role: Role) -> &'static str {
     match role {
         Role::Primary => "primary",
         Role::Promoted => "promoted",
@@ -244,7 +244,7 @@ pub(super) fn format_member(member: &Member) -> String {
 }
 
 /// Formats a UUID, abbreviated if it repeats a single digit.
-pub(super) fn format_uuid(uuid: Uuid) -> String {
+pub fn format_uuid(uuid: Uuid) -> String {
     let long = uuid.to_string();
     let first = long.chars().next().unwrap_or_default();
     if long.chars().all(|char| char == first || char == '-') {

@@ -74,16 +74,47 @@ pub fn format_snapshot(observed: &Observed) -> String {
     lines.join("\n") + "\n"
 }
 
+/// The words of an instance's line, in order.
+pub fn instance_tokens(observed: &Observed, ordinal: Ordinal, instance: &Instance) -> Vec<Token> {
+    instance_line(observed, ordinal, instance).tokens
+}
+
+/// A keyword and what follows it.
+#[derive(Debug)]
+pub enum Token {
+    Flag(String),
+    Value(String, String),
+    /// Free text, as it was observed.
+    Quoted(String, String),
+}
+
+impl Display for Token {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Flag(key) => f.write_str(key),
+            Self::Value(key, value) => write!(f, "{key}={value}"),
+            Self::Quoted(key, text) => {
+                // These characters would break parsing.
+                let text = text
+                    .replace('"', "'")
+                    .replace('#', "no. ")
+                    .replace('\n', " ");
+                write!(f, "{key}=\"{text}\"")
+            }
+        }
+    }
+}
+
 /// Builds one output line.
 #[derive(Debug, Default)]
 pub(super) struct LineBuilder {
-    tokens: Vec<String>,
+    tokens: Vec<Token>,
     comments: Vec<String>,
 }
 
 impl LineBuilder {
     pub(super) fn flag(&mut self, key: &str) {
-        self.tokens.push(key.to_owned());
+        self.tokens.push(Token::Flag(key.to_owned()));
     }
 
     pub(super) fn flag_if(&mut self, condition: bool, key: &str) {
@@ -93,7 +124,8 @@ impl LineBuilder {
     }
 
     pub(super) fn value(&mut self, key: &str, value: impl Display) {
-        self.tokens.push(format!("{key}={value}"));
+        self.tokens
+            .push(Token::Value(key.to_owned(), value.to_string()));
     }
 
     pub(super) fn value_if(&mut self, key: &str, value: Option<impl Display>) {
@@ -114,15 +146,9 @@ impl LineBuilder {
         }
     }
 
-    /// Adds free text in quotes, replacing characters that would break parsing.
     pub(super) fn quoted(&mut self, key: &str, text: Option<&str>) {
-        if let Some(text) = text {
-            let text = text
-                .replace('"', "'")
-                .replace('#', "no. ")
-                .replace('\n', " ");
-            self.tokens.push(format!("{key}=\"{text}\""));
-        }
+        let token = text.map(|text| Token::Quoted(key.to_owned(), text.to_owned()));
+        self.tokens.extend(token);
     }
 
     pub(super) fn gtids(&mut self, key: &str, gtids: &gtid::GtidSet) {
@@ -157,7 +183,8 @@ fn format_duration(milliseconds: u64) -> String {
 
 impl Display for LineBuilder {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.tokens.join(" "))?;
+        let tokens: Vec<String> = self.tokens.iter().map(Token::to_string).collect();
+        f.write_str(&tokens.join(" "))?;
         if self.comments.is_empty() {
             Ok(())
         } else {

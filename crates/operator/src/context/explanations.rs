@@ -5,16 +5,50 @@ use std::sync::Mutex;
 
 use k8s_openapi::jiff::Timestamp;
 use katazuke_core::conditions::Condition;
-use katazuke_core::observed::{
-    Agent, ClientAccess, Mysqld, ReceiverState, Role, Server, SourceState, Volume,
-};
+use katazuke_core::notation::{Token, format_uuid};
+use katazuke_core::observed::Agent;
 use katazuke_core::plan::preview::{SwitchoverPreview, preview_switchover};
-use katazuke_core::storage::disk_space::DiskSpace;
-use katazuke_core::{Instance, Judgement, Member, Observed, Plan, Seen, Situation, notation};
+use katazuke_core::record::Ordinal;
+use katazuke_core::{Instance, Judgement, Member, Observed, Plan, Situation, notation};
 use wire::explanation::{self, Explanation};
 
 use crate::k8s::cache::ClusterKey;
 use crate::k8s::lock;
+
+/// The keywords of an instance's line that the JSON lists as its states.
+const STATE_KEYWORDS: &[&str] = &[
+    "acks",
+    "applier-error",
+    "applier-off",
+    "deleting",
+    "empty",
+    "error",
+    "full",
+    "gated",
+    "half-clone",
+    "half-initialised",
+    "job",
+    "locked",
+    "no-claim",
+    "noagent",
+    "nopod",
+    "opening",
+    "podless",
+    "reads",
+    "receiver",
+    "receiver-error",
+    "scarce",
+    "self-fenced",
+    "silent",
+    "source",
+    "source-lag",
+    "starting",
+    "terminating",
+    "trouble",
+    "unreadable",
+    "waiters",
+    "writes",
+];
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub enum OutputFormat {
@@ -106,7 +140,7 @@ impl PassExplanation {
             instances: observed
                 .instances
                 .iter()
-                .map(|(ordinal, instance)| describe_instance(observed.name(*ordinal), instance))
+                .map(|(ordinal, instance)| describe_instance(observed, *ordinal, instance))
                 .collect(),
             switchovers: self.switchover_previews(),
         }
@@ -149,164 +183,36 @@ fn condition_line(condition: &Condition) -> String {
     format!("{kind}={status} {reason}: {message}\n")
 }
 
-fn describe_instance(name: String, instance: &Instance) -> explanation::Instance {
+fn describe_instance(
+    observed: &Observed,
+    ordinal: Ordinal,
+    instance: &Instance,
+) -> explanation::Instance {
     let server = instance.agent.present().and_then(Agent::server);
     let replication = server.and_then(|server| server.replication.as_ref());
     let role = instance.pod.present().and_then(|pod| pod.role);
-    let role = role.map(|role| match role {
-        Role::Primary => "primary",
-        Role::Promoted => "promoted",
-        Role::Replica => "replica",
-    });
-    let mut states = States::default();
-    states.add_instance(instance);
+    let tokens = notation::instance_tokens(observed, ordinal, instance);
+    let states = tokens.iter().map(to_state);
     explanation::Instance {
-        name,
-        role: role.map(str::to_owned),
+        name: observed.name(ordinal),
+        role: role.map(|role| notation::role_keyword(role).to_owned()),
         server_uuid: server.map(|server| format_uuid(server.uuid)),
         source_uuid: replication.and_then(|it| it.source).map(format_uuid),
         lag_seconds: replication.and_then(|it| it.lag_seconds),
         executed: server
             .filter(|server| !server.executed.is_empty())
             .map(|server| notation::format_gtids(&server.executed)),
-        states: states.0,
+        states: states
+            .filter(|state| STATE_KEYWORDS.contains(&state.name.as_str()))
+            .collect(),
     }
 }
 
-/// Abbreviates a UUID that repeats one digit, like [`notation::format_gtids`].
-fn format_uuid(uuid: gtid::Uuid) -> String {
-    let long = uuid.to_string();
-    match long.chars().next() {
-        Some(first) if long.chars().all(|c| c == first || c == '-') => first.to_string(),
-        Some(_) | None => long,
-    }
-}
-
-/// An instance's states, with the keywords and in the order of the text output.
-#[derive(Default)]
-struct States(Vec<explanation::State>);
-
-impl States {
-    fn add_instance(&mut self, instance: &Instance) {
-        match &instance.agent {
-            Seen::Present(agent) => self.add_agent(agent),
-            Seen::Unknown(failure) => match failure.milliseconds {
-                time if time % 1000 == 0 => self.value("silent", format!("{}s", time / 1000)),
-                time => self.value("silent", format!("{time}ms")),
-            },
-            Seen::Absent => self.flag_if(!instance.pod.is_absent(), "noagent"),
-        }
-        match &instance.pod {
-            Seen::Present(pod) => {
-                self.flag_if(pod.deleting, "deleting");
-                self.message("trouble", pod.problem.as_deref());
-            }
-            Seen::Absent if instance.agent.is_absent() => self.flag("nopod"),
-            Seen::Absent => self.flag("podless"),
-            Seen::Unknown(_) => {}
-        }
-        self.flag_if(instance.pvc.is_absent(), "no-claim");
-    }
-
-    fn add_agent(&mut self, agent: &Agent) {
-        match &agent.mysqld {
-            Mysqld::Running(server) => self.add_server(server),
-            Mysqld::Starting => {
-                self.flag("starting");
-                self.add_volume(&agent.volume);
-            }
-            Mysqld::Stopped { message, .. } => {
-                self.add_volume(&agent.volume);
-                self.message("error", message.as_deref());
-            }
-        }
-        if let Some(version) = agent.self_fenced {
-            self.value("self-fenced", version);
-        }
-        self.flag_if(agent.terminating, "terminating");
-        self.message("job", agent.job.as_ref().map(|job| &*job.description));
-        self.flag_if(agent.disk_space == DiskSpace::Full, "full");
-        self.flag_if(agent.disk_space == DiskSpace::Low, "scarce");
-    }
-
-    fn add_server(&mut self, server: &Server) {
-        match server.access {
-            ClientAccess::Closed => {}
-            ClientAccess::Reads => self.flag("reads"),
-            ClientAccess::Writes => self.flag("writes"),
-            ClientAccess::Opening => self.flag("opening"),
-        }
-        self.flag_if(server.has_waiting_commits, "waiters");
-        if let Some(replication) = &server.replication {
-            match replication.receiver {
-                ReceiverState::Yes => {}
-                ReceiverState::Connecting => self.value("receiver", "connecting"),
-                ReceiverState::No => self.value("receiver", "no"),
-            }
-            self.flag_if(replication.semi_sync_enabled, "acks");
-            self.flag_if(!replication.applier, "applier-off");
-            self.message(
-                "receiver-error",
-                replication
-                    .receiver_error
-                    .as_ref()
-                    .map(|error| &*error.text),
-            );
-            self.message(
-                "applier-error",
-                replication.applier_error.as_ref().map(|error| &*error.text),
-            );
-        }
-        if let Some(link) = &server.source {
-            let state = match link.state {
-                SourceState::Connecting => "connecting",
-                SourceState::Unreachable { .. } => "unreachable",
-                SourceState::Stopped { .. } => "stopped",
-                SourceState::Diverged { .. } => "diverged",
-                SourceState::Following => "following",
-                SourceState::CatchingUp => "catching-up",
-                SourceState::CaughtUp => "caught-up",
-            };
-            self.value("source", state);
-            if link.lag_seconds != 0 {
-                self.value("source-lag", link.lag_seconds);
-            }
-        }
-    }
-
-    fn add_volume(&mut self, volume: &Volume) {
-        match volume {
-            Volume::Locked => self.flag("locked"),
-            Volume::Empty => self.flag("empty"),
-            Volume::PartialInitialize => self.flag("half-initialised"),
-            Volume::PartialClone => self.flag("half-clone"),
-            Volume::Data(data) => {
-                self.value(
-                    "gated",
-                    data.uuid.map(format_uuid).as_deref().unwrap_or("-"),
-                );
-            }
-            Volume::Unreadable(error) => self.message("unreadable", Some(error)),
-        }
-    }
-
-    fn flag(&mut self, name: &str) {
-        self.0.push(explanation::State::flag(name));
-    }
-
-    fn flag_if(&mut self, condition: bool, name: &str) {
-        if condition {
-            self.flag(name);
-        }
-    }
-
-    fn value(&mut self, name: &str, value: impl std::fmt::Display) {
-        self.0.push(explanation::State::with_value(name, value));
-    }
-
-    fn message(&mut self, name: &str, message: Option<&str>) {
-        self.0
-            .extend(message.map(|text| explanation::State::with_message(name, text)));
+fn to_state(token: &Token) -> explanation::State {
+    match token {
+        Token::Flag(name) => explanation::State::flag(name),
+        Token::Value(name, value) => explanation::State::with_value(name, value),
+        Token::Quoted(name, text) => explanation::State::with_message(name, text),
     }
 }
 
