@@ -15,11 +15,10 @@ use dial::{Dialer, TcpTlsDialer};
 use futures::{FutureExt, Stream, StreamExt};
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::api::ListParams;
-use kube::core::DeserializeGuard;
 use kube::runtime::reflector::ObjectRef;
 use kube::runtime::{Controller, controller, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
-use leader::{CurrentTerm, LeaderElector, LeaderTerm, ProcessError, health, process};
+use leader::{CurrentTerm, Guarded, LeaderElector, LeaderTerm, ProcessError, health, process};
 use tokio_util::sync::CancellationToken;
 
 use crate::context::{ActionThrottle, ActiveDrills, Clock, Context, RunConcurrencyLimiter};
@@ -168,14 +167,8 @@ fn build_context(
 /// Runs both reconcilers until the leadership term ends. Work in progress is then dropped, and the
 /// next leader resumes from the status of each run.
 async fn run_as_leader(context: Arc<Context>, namespace: Option<&str>, ended: CancellationToken) {
-    let client = context.client.clone();
-    let (all_days, all_runs) = match namespace {
-        Some(namespace) => (
-            Api::<DeserializeGuard<GameDay>>::namespaced(client.clone(), namespace),
-            Api::<DeserializeGuard<GameDayRun>>::namespaced(client, namespace),
-        ),
-        None => (Api::all(client.clone()), Api::all(client)),
-    };
+    let all_days = Guarded::<GameDay>::api(context.client.clone(), namespace);
+    let all_runs = Guarded::<GameDayRun>::api(context.client.clone(), namespace);
     let watch_config = watcher::Config::default().timeout(process::WATCH_TIMEOUT_SECONDS);
     let runs = Controller::new(all_runs.clone(), watch_config.clone());
     let days = Controller::new(all_days, watch_config.clone());
@@ -207,16 +200,14 @@ async fn run_as_leader(context: Arc<Context>, namespace: Option<&str>, ended: Ca
     }
 }
 
-fn owning_game_day(
-    run: DeserializeGuard<GameDayRun>,
-) -> Option<ObjectRef<DeserializeGuard<GameDay>>> {
+fn owning_game_day(run: Guarded<GameDayRun>) -> Option<ObjectRef<Guarded<GameDay>>> {
     let run = run.0.ok()?;
     let day = run.spec.game_day.as_deref().map(ObjectRef::new)?;
     Some(day.within(&run.namespace()?))
 }
 
 /// Removes the history files of runs that no longer exist.
-async fn prune_stale_histories(context: &Context, runs: &Api<DeserializeGuard<GameDayRun>>) {
+async fn prune_stale_histories(context: &Context, runs: &Api<Guarded<GameDayRun>>) {
     match runs.list_metadata(&ListParams::default()).await {
         Ok(runs) => {
             let existing: BTreeSet<String> = runs.iter().filter_map(ResourceExt::uid).collect();
@@ -259,7 +250,7 @@ fn count_error(context: &Context, [step, reason]: [&'static str; 2]) {
 
 /// Reconciles the object, or reports that it does not deserialize and waits for it to change.
 async fn reconcile_if_readable<K, F>(
-    object: Arc<DeserializeGuard<K>>,
+    object: Arc<Guarded<K>>,
     context: Arc<Context>,
     reconcile: impl FnOnce(Arc<K>, Arc<Context>) -> F,
 ) -> Result<controller::Action, Infallible>

@@ -5,6 +5,7 @@
 
 pub mod api_error;
 pub mod events;
+mod guarded;
 pub mod health;
 pub mod leader_only;
 pub mod lease;
@@ -14,6 +15,7 @@ pub mod process;
 mod sync;
 mod timeouts;
 
+pub use guarded::Guarded;
 pub use leader_only::{CurrentTerm, LeaderOnlyLayer, RequestClass, WriteObserver};
 pub use lease::{LeaderElector, LeaderTerm, NotLeader};
 pub use namespaced::{Namespaced, api_in_namespace_of};

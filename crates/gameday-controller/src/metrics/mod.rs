@@ -11,9 +11,8 @@ use api::{DrillRecord, GameDay, GameDayRun, GameDayRunStatus, RunPhase, Verdict}
 use futures::FutureExt;
 use http::Method;
 use kube::ResourceExt;
-use kube::core::DeserializeGuard;
 use kube::runtime::reflector::{self, Store};
-use leader::{WriteObserver, lock};
+use leader::{Guarded, WriteObserver, lock};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{
     DescriptorEncoder, EncodeGaugeValue, EncodeLabelSet, EncodeMetric,
@@ -93,10 +92,7 @@ impl WriteObserver for Metrics {
 #[derive(Clone, Default)]
 pub(crate) struct ResourceCache(Arc<Mutex<Option<ReflectorStores>>>);
 
-pub(crate) type ReflectorStores = (
-    Store<DeserializeGuard<GameDayRun>>,
-    Store<DeserializeGuard<GameDay>>,
-);
+pub(crate) type ReflectorStores = (Store<Guarded<GameDayRun>>, Store<Guarded<GameDay>>);
 
 impl ResourceCache {
     pub(crate) fn set_stores(&self, stores: Option<ReflectorStores>) {
@@ -136,7 +132,7 @@ impl ResourceCache {
     }
 }
 
-fn readable_objects<K>(store: &Store<DeserializeGuard<K>>) -> Vec<Arc<K>>
+fn readable_objects<K>(store: &Store<Guarded<K>>) -> Vec<Arc<K>>
 where
     K: kube::Resource<DynamicType = ()> + Clone + 'static,
 {

@@ -71,11 +71,11 @@ fn populated_metrics() -> Arc<Metrics> {
         finished_run("weekly-5", 5, "Aborted"),
         active_run(),
     ] {
-        writer.apply_watcher_event(&Event::Apply(DeserializeGuard(Ok(run))));
+        writer.apply_watcher_event(&Event::Apply(Guarded(Ok(run))));
     }
     let (days, mut writer) = reflector::store();
     for name in ["weekly", "monthly"] {
-        writer.apply_watcher_event(&Event::Apply(DeserializeGuard(Ok(missed_game_day(name)))));
+        writer.apply_watcher_event(&Event::Apply(Guarded(Ok(missed_game_day(name)))));
     }
     metrics.cache.set_stores(Some((store, days)));
     metrics.on_write_request(&Method::DELETE, "pods");

@@ -14,11 +14,11 @@ use futures::StreamExt;
 use futures::future::BoxFuture;
 use kube::runtime::watcher;
 use kube::{Api, Resource, ResourceExt};
+use leader::Guarded;
 use leader::process::WATCH_TIMEOUT_SECONDS;
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 
-use super::unreadable::Guarded;
 use super::{Cache, ClusterKey, NamespacedName};
 
 /// The result of looking up an object that a watch reported as deleted.
@@ -59,7 +59,7 @@ pub async fn run_reflector<K>(
         unconfirmed: BTreeMap::new(),
     };
     let namespace = api.namespace().map(str::to_owned);
-    let api = guarded_api::<K>(api.into_client(), namespace.as_deref());
+    let api = Guarded::<K>::api(api.into_client(), namespace.as_deref());
     let mut events = std::pin::pin!(watcher(api, config.timeout(WATCH_TIMEOUT_SECONDS)));
     let mut failures = WatchFailures::new();
     let mut retry_timer = interval(LOOKUP_RETRY_INTERVAL);
@@ -108,16 +108,6 @@ pub async fn run_reflector<K>(
             }
             None => return,
         }
-    }
-}
-
-fn guarded_api<K: Resource<DynamicType = ()>>(
-    client: kube::Client,
-    namespace: Option<&str>,
-) -> Api<Guarded<K>> {
-    match namespace {
-        Some(namespace) => Api::namespaced_with(client, namespace, &()),
-        None => Api::all(client),
     }
 }
 

@@ -1,17 +1,14 @@
 //! Tracks objects that exist but do not deserialize. Such an object is unknown, not absent: the
 //! cache keeps its last readable version, if there is one.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
 use k8s_openapi::api::core::v1::ObjectReference;
-use kube::api::ObjectMeta;
-use kube::core::{DeserializeGuard, DynamicResourceScope};
 use kube::runtime::watcher::Event;
 use kube::{Resource, ResourceExt};
+use leader::Guarded;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Deserializer};
 
 use super::{Cache, ClusterKey, NamespacedName};
 
@@ -28,58 +25,19 @@ pub(super) struct UnreadableObjects {
     relist: BTreeMap<NamespacedName, UnreadableObject>,
 }
 
-/// A [`DeserializeGuard`] with a dynamic scope, so that one reflector serves namespaced kinds and
-/// Nodes.
-#[derive(Debug, Clone)]
-pub(super) struct Guarded<K>(DeserializeGuard<K>);
-
-impl<'de, K: Resource + Deserialize<'de>> Deserialize<'de> for Guarded<K> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        DeserializeGuard::deserialize(deserializer).map(Self)
-    }
-}
-
-impl<K: Resource<DynamicType = ()>> Resource for Guarded<K> {
-    type DynamicType = ();
-    type Scope = DynamicResourceScope;
-
-    fn kind((): &()) -> Cow<'_, str> {
-        K::kind(&())
-    }
-
-    fn group((): &()) -> Cow<'_, str> {
-        K::group(&())
-    }
-
-    fn version((): &()) -> Cow<'_, str> {
-        K::version(&())
-    }
-
-    fn plural((): &()) -> Cow<'_, str> {
-        K::plural(&())
-    }
-
-    fn meta(&self) -> &ObjectMeta {
-        self.0.meta()
-    }
-
-    fn meta_mut(&mut self) -> &mut ObjectMeta {
-        self.0.meta_mut()
-    }
-}
-
-impl<K: Resource<DynamicType = ()>> Guarded<K> {
-    fn update(&self, objects: &mut BTreeMap<NamespacedName, UnreadableObject>) {
-        let name = NamespacedName::from_object(self);
-        match &self.0.0 {
-            Ok(_) => objects.remove(&name),
-            Err(invalid) => {
-                let reference = self.object_ref(&());
-                let error = invalid.error.clone();
-                objects.insert(name, UnreadableObject { reference, error })
-            }
-        };
-    }
+fn record_readability<K: Resource<DynamicType = ()>>(
+    object: &Guarded<K>,
+    unreadable: &mut BTreeMap<NamespacedName, UnreadableObject>,
+) {
+    let name = NamespacedName::from_object(object);
+    match &object.0 {
+        Ok(_) => unreadable.remove(&name),
+        Err(invalid) => {
+            let reference = object.object_ref(&());
+            let error = invalid.error.clone();
+            unreadable.insert(name, UnreadableObject { reference, error })
+        }
+    };
 }
 
 impl<K> Cache<K>
@@ -109,9 +67,9 @@ where
                 Some(Event::Init)
             }
             Event::InitApply(object) => {
-                object.update(&mut unreadable.relist);
+                record_readability(&object, &mut unreadable.relist);
                 let cached = cached(&object).filter(|cached| cached.uid() == object.uid());
-                let object = object.0.0.ok().or_else(|| Some(K::clone(cached?)));
+                let object = object.0.ok().or_else(|| Some(K::clone(cached?)));
                 object.map(Event::InitApply)
             }
             Event::InitDone => {
@@ -119,10 +77,10 @@ where
                 Some(Event::InitDone)
             }
             Event::Apply(object) => {
-                object.update(&mut unreadable.current);
+                record_readability(&object, &mut unreadable.current);
                 // Another UID shows that the cached object was deleted.
                 let replaced = cached(&object).filter(|cached| cached.uid() != object.uid());
-                match object.0.0 {
+                match object.0 {
                     Ok(object) => Some(Event::Apply(object)),
                     Err(_) => Some(Event::Delete(K::clone(replaced?))),
                 }
@@ -131,7 +89,7 @@ where
                 let name = NamespacedName::from_object(&object);
                 unreadable.current.remove(&name);
                 let cached = cached(&object);
-                let object = object.0.0.ok().or_else(|| Some(K::clone(cached?)));
+                let object = object.0.ok().or_else(|| Some(K::clone(cached?)));
                 object.map(Event::Delete)
             }
         }
