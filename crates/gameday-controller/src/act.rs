@@ -3,7 +3,7 @@
 
 use api::{GameDay, GameDayRun, GameDayRunSpec, GameDayRunStatus, GameDayStatus};
 use gameday::Action;
-use k8s_openapi::api::core::v1::{Pod, Secret};
+use k8s_openapi::api::core::v1::Secret;
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
 use kube::core::Status;
 use kube::{Api, Resource, ResourceExt};
@@ -21,6 +21,7 @@ use crate::error::{ActionError, ApiError};
 use crate::events::{EventReason, GameDayEvent};
 use crate::observe::{FINALIZER, RunSnapshot};
 use crate::operator_faults;
+use crate::pods::PodSummary;
 use crate::report;
 use crate::writers::WriterTarget;
 
@@ -349,7 +350,7 @@ async fn delete_pod(
     instance: &str,
     uid: &str,
 ) -> ActionResult {
-    let pods: Api<Pod> = api_in_namespace_of(&context.client, &snapshot.run);
+    let pods: Api<PodSummary> = api_in_namespace_of(&context.client, &snapshot.run);
     let deleted = pods.delete(instance, &uid_precondition(uid)).await;
     unless_stale(deleted.map_err(ApiError::wrap("delete", "Pod", instance)))?;
     Ok(Vec::new())
@@ -366,7 +367,7 @@ async fn evict_pod(
     instance: &str,
     uid: &str,
 ) -> ActionResult {
-    let pods: Api<Pod> = api_in_namespace_of(&context.client, &snapshot.run);
+    let pods: Api<PodSummary> = api_in_namespace_of(&context.client, &snapshot.run);
     let eviction = json!({
         "apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": instance},
         "deleteOptions": {"preconditions": {"uid": uid}},

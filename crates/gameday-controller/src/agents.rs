@@ -9,11 +9,13 @@ use std::time::Duration;
 use dial::{DialError, Dialer, TlsCredentials};
 use futures::future::join_all;
 use gameday::observed::AgentFaultStatus;
-use k8s_openapi::api::core::v1::{Pod, Secret};
+use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 use rustls::ClientConfig;
 use wire::layout::{AGENT_PORT, TLS_CA, TLS_CERT, TLS_CLUSTER_CA, TLS_KEY};
 use wire::{FaultReply, FaultRequest};
+
+use crate::pods::PodSummary;
 
 /// A healthy agent responds immediately.
 const POLL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -46,9 +48,9 @@ impl AgentFaultClient {
         dialer: Arc<dyn Dialer>,
         cluster: &str,
         secret: Option<&Secret>,
-        pods: &[Pod],
+        pods: &[PodSummary],
     ) -> Result<Self, DialError> {
-        let endpoint = |pod: &Pod| {
+        let endpoint = |pod: &PodSummary| {
             let ip: IpAddr = pod.status.as_ref()?.pod_ip.as_ref()?.parse().ok()?;
             let name = pod.name_any();
             let namespace = pod.namespace()?;

@@ -18,6 +18,7 @@ mod game_day_reconciler;
 pub mod metrics;
 mod observe;
 mod operator_faults;
+mod pods;
 mod report;
 pub mod run;
 mod run_reconciler;

@@ -9,7 +9,7 @@ use gameday::observed::{
     ObservedInstance, ObservedPod, ObservedRun, WriteStats, WriterStatus,
 };
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Pod, Secret};
+use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
@@ -21,6 +21,7 @@ use crate::agents::{AgentFaultClient, secret_value};
 use crate::context::Context;
 use crate::error::{ApiError, ObserveError};
 use crate::operator_faults::OperatorFaultState;
+use crate::pods::PodSummary;
 
 /// Keeps a run until its faults are reverted.
 pub(crate) const FINALIZER: &str = "mysql.katazuke.dev/game-day";
@@ -106,7 +107,7 @@ struct ApiSnapshot {
     operator_state: OperatorFaultState,
     cluster: Option<MySQLCluster>,
     secret: Option<Secret>,
-    pods: Vec<Pod>,
+    pods: Vec<PodSummary>,
 }
 
 /// Tracks whether any read was forbidden. A namespace that has not granted RBAC permissions does
@@ -189,7 +190,7 @@ impl<'c> RunObserver<'c> {
         let name = names::game_day_secret(&self.cluster);
         let secret = context.read(namespace, &name).await;
 
-        let pods: Api<Pod> = Api::namespaced(client.clone(), namespace);
+        let pods: Api<PodSummary> = Api::namespaced(client.clone(), namespace);
         let selector = ListParams::default().labels(&labels::pod_selector_string(&self.cluster));
         let pods = pods
             .list(&selector)
@@ -210,7 +211,7 @@ impl<'c> RunObserver<'c> {
     async fn observe_cluster(
         &self,
         cluster: &MySQLCluster,
-        pods: &[Pod],
+        pods: &[PodSummary],
         agents: &AgentFaultClient,
     ) -> Result<ObservedCluster, ApiError> {
         let desired = u32::try_from(cluster.spec.replicas).unwrap_or_default();
@@ -339,7 +340,7 @@ pub(crate) fn app_credentials(secret: &Secret) -> MysqlCredentials {
     }
 }
 
-fn to_observed_pod(pod: &Pod) -> ObservedPod {
+fn to_observed_pod(pod: &PodSummary) -> ObservedPod {
     ObservedPod {
         uid: pod.uid().unwrap_or_default(),
         is_deleted: pod.metadata.deletion_timestamp.is_some(),
