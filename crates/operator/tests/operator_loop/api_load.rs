@@ -5,7 +5,6 @@ use std::time::Duration;
 use fake_api::fault::Fault;
 use serde_json::json;
 
-use crate::clusters::WAIT_TIMEOUT;
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 
@@ -23,18 +22,14 @@ async fn requests_once_settled(env: &TestEnv, operator: &OperatorProcess) -> Vec
 async fn unscheduled_cluster_causes_no_api_requests() {
     let env = TestEnv::new(72, &[("shop", 1)]);
     let unresponsive = "shop-0".to_owned();
-    env.simulation
-        .lock()
-        .unwrap()
-        .unresponsive
-        .insert(unresponsive);
+    env.simulation().unresponsive.insert(unresponsive);
     let operator = OperatorProcess::start(&env, "operator", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 1}));
     let pvc = |env: &TestEnv| {
         env.api
             .get("persistentvolumeclaims", NAMESPACE, "data-shop-0-0")
     };
-    env.wait_until("the PVC exists", WAIT_TIMEOUT, |env| pvc(env).is_some())
+    env.wait_for("the PVC exists", |env| pvc(env).is_some())
         .await;
     env.api
         .change("persistentvolumeclaims", "data-shop-0-0", |pvc| {
@@ -66,8 +61,7 @@ async fn rejected_pod_is_retried_once_a_minute() {
     let requests = requests_once_settled(&env, &operator).await;
     assert!((1..=12).contains(&requests.len()), "{requests:#?}");
     env.api.set_faults(None);
-    env.wait_until("Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_for_healthy("shop").await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -75,8 +69,7 @@ async fn slow_provisioning_does_not_delay_a_failover() {
     let env = TestEnv::new(74, &[("shop", 3)]);
     let operator = OperatorProcess::start(&env, "operator", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 3}));
-    env.wait_until("Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_for_healthy("shop").await;
     env.api.set_faults(Some(Box::new(|call| {
         (call.name.starts_with("new-")).then_some(Fault::Hang)
     })));
@@ -85,7 +78,7 @@ async fn slow_provisioning_does_not_delay_a_failover() {
         env.create_cluster(&name, &name, &json!({"replicas": 1}));
     }
     let has_backlog = |_: &TestEnv| operator.metrics.api_requests_waiting.get() > 20;
-    env.wait_until("a backlog", WAIT_TIMEOUT, has_backlog).await;
+    env.wait_for("a backlog", has_backlog).await;
     let primary = env.primary("shop").unwrap();
     env.with_model("shop", |model| model.kill_mysqld(primary));
     // Less than the timeout of one hanging request.

@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 use wire::AgentState;
 use wire::application::{Logins, State};
 
-use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, start_healthy_cluster};
+use crate::clusters::{
+    SETTLE_TIME, WAIT_TIMEOUT, assert_idle, healthy_shop, start_healthy_cluster,
+};
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 use crate::images::deleted_instances;
 use crate::secrets::{has_event, warning_messages};
@@ -17,7 +19,7 @@ use crate::settings::update_spec;
 const FAILURE: &str = "New sessions of the application account app fail: ERROR 1203.";
 
 async fn report(env: &TestEnv, adjust: Option<fn(&mut AgentState)>) {
-    env.simulation.lock().unwrap().adjust_state = adjust;
+    env.simulation().adjust_state = adjust;
     env.advance(SETTLE_TIME).await;
 }
 
@@ -70,10 +72,9 @@ async fn changed_password_annotates_each_pod_once() {
 
 #[tokio::test(start_paused = true)]
 async fn grace_period_reaches_the_agents_and_its_end_the_status() {
-    let env = TestEnv::new(81, &[("shop", 2)]);
-    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, _process) = healthy_shop(81, 2).await;
     let received = || {
-        let settings = &env.simulation.lock().unwrap().application_settings;
+        let settings = &env.simulation().application_settings;
         let periods = settings.values().map(|it| it.grace_period_seconds);
         periods.collect::<Vec<_>>()
     };
@@ -81,10 +82,8 @@ async fn grace_period_reaches_the_agents_and_its_end_the_status() {
     let warning = |env: &TestEnv| warning_messages(env, "GracePeriodTooShort");
     assert_eq!(warning(&env), "");
     update_spec(&env, &json!({"password": {"gracePeriod": "30s"}}));
-    env.wait_until("the warning", WAIT_TIMEOUT, |env| {
-        warning(env).contains("is 30 s")
-    })
-    .await;
+    env.wait_for("the warning", |env| warning(env).contains("is 30 s"))
+        .await;
     update_spec(&env, &json!({"password": {"gracePeriod": "1h"}}));
     let retains = |state: &mut AgentState| {
         let application = state.application.as_mut().unwrap();
@@ -113,8 +112,7 @@ async fn grace_period_reaches_the_agents_and_its_end_the_status() {
 
 #[tokio::test(start_paused = true)]
 async fn failing_logins_clear_ready_but_neither_fail_over_nor_hold_up_a_restart() {
-    let env = TestEnv::new(82, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(82, 3).await;
     let epoch = env.status("shop")["ha"]["epoch"].clone();
     let fails = |state: &mut AgentState| {
         let message = FAILURE.to_owned();
@@ -147,8 +145,7 @@ async fn failing_logins_clear_ready_but_neither_fail_over_nor_hold_up_a_restart(
 
 #[tokio::test(start_paused = true)]
 async fn old_agents_leave_logins_unchecked_and_cause_warnings() {
-    let env = TestEnv::new(83, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(83, 1).await;
     report(&env, Some(|state| state.application = None)).await;
     assert_eq!(
         conditions(&env),
@@ -160,7 +157,7 @@ async fn old_agents_leave_logins_unchecked_and_cause_warnings() {
         "config": {"default-password-lifetime": 90}, "password": {"gracePeriod": "1h"},
     });
     update_spec(&env, &spec);
-    env.wait_until("both warnings", WAIT_TIMEOUT, |env| {
+    env.wait_for("both warnings", |env| {
         warning_messages(env, "AppPasswordMayExpire").contains("90 days")
             && warning_messages(env, "GracePeriodNeedsRestart").contains("katazuke restart shop")
     })
@@ -172,8 +169,7 @@ async fn old_agents_leave_logins_unchecked_and_cause_warnings() {
 /// The agent still reports on the account, as an old one does.
 #[tokio::test(start_paused = true)]
 async fn cluster_can_do_without_the_account() {
-    let env = TestEnv::new(84, &[("shop", 2)]);
-    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, _process) = healthy_shop(84, 2).await;
     let is_locked = |state: &mut AgentState| {
         let message = FAILURE.to_owned();
         state.application.as_mut().unwrap().logins = Logins::Failing { message };
@@ -186,12 +182,12 @@ async fn cluster_can_do_without_the_account() {
     assert!(ready.contains("spec.appAccount.enabled"), "{ready}");
 
     update_spec(&env, &json!({"appAccount": {"enabled": false}}));
-    env.wait_until("a healthy cluster", WAIT_TIMEOUT, |env| {
+    env.wait_for("a healthy cluster", |env| {
         env.is_healthy("shop") && conditions(env) == json!([["True", "Serving"], [null, null]])
     })
     .await;
     assert_idle(&env).await;
-    let settings = env.simulation.lock().unwrap().application_settings.clone();
+    let settings = env.simulation().application_settings.clone();
     let received: Vec<_> = settings.values().map(|it| it.is_disabled).collect();
     assert_eq!(received, [true, true]);
     assert_eq!(deleted_instances(&env), [] as [String; 0]);

@@ -7,10 +7,10 @@ use katazuke_core::replication::disruption::CALM_MILLISECONDS;
 use serde_json::{Value, json};
 
 use crate::fake::operator_process::OperatorProcess;
+pub(crate) use crate::fake::test_env::WAIT_TIMEOUT;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 use crate::fake::tls_env::TlsTestEnv;
 
-pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_mins(2);
 /// Time for status messages to stabilize.
 pub(crate) const SETTLE_TIME: Duration = Duration::from_secs(12);
 /// Longer than any timer that could cause a spurious write.
@@ -27,11 +27,15 @@ pub(crate) async fn start_healthy_cluster(
         &format!("uid-of-{name}"),
         &json!({"replicas": replicas}),
     );
-    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy(name)
-    })
-    .await;
+    env.wait_for_healthy(name).await;
     process
+}
+
+/// Returns a new environment in which the cluster `shop` is Healthy, and its operator.
+pub(crate) async fn healthy_shop(seed: u64, replicas: u32) -> (TestEnv, OperatorProcess) {
+    let env = TestEnv::new(seed, &[("shop", replicas)]);
+    let process = start_healthy_cluster(&env, "shop", replicas).await;
+    (env, process)
 }
 
 /// Starts `shop` as a standby of one instance that waits for the demotion of its source.
@@ -50,7 +54,7 @@ pub(crate) async fn start_standby(env: &TestEnv) -> OperatorProcess {
         &json!({"replicas": 1, "source": source}),
     );
     let has_primary = |env: &TestEnv| env.status("shop")["primary"] == "shop-0";
-    env.wait_until("a primary", WAIT_TIMEOUT, has_primary).await;
+    env.wait_for("a primary", has_primary).await;
     process
 }
 
@@ -85,8 +89,7 @@ async fn connects_to_agent_over_tls() {
 
 #[tokio::test(start_paused = true)]
 async fn creates_three_instances_and_stays_idle_under_load() {
-    let env = TestEnv::new(1, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(1, 3).await;
     for (plural, name) in [
         ("secrets", "shop-ca"),
         ("secrets", "shop-app"),
@@ -119,8 +122,7 @@ async fn creates_three_instances_and_stays_idle_under_load() {
 
 #[tokio::test(start_paused = true)]
 async fn new_leader_repeats_no_writes_or_events() {
-    let env = TestEnv::new(2, &[("shop", 3)]);
-    let process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, process) = healthy_shop(2, 3).await;
     env.advance(SETTLE_TIME).await;
     drop(process);
     let before = env.api.writes_and_events();
@@ -189,12 +191,8 @@ async fn corrupt_record_is_reported_and_does_not_block_other_clusters() {
         bad["status"]["ha"]["watermark"] = json!("torn");
     });
     let is_reported = |env: &TestEnv| env.status("bad")["situation"] == "RecordUnreadable";
-    env.wait_until(
-        "the situation is RecordUnreadable",
-        WAIT_TIMEOUT,
-        is_reported,
-    )
-    .await;
+    env.wait_for("the situation is RecordUnreadable", is_reported)
+        .await;
     let status = env.status("bad");
     let why = status["why"].as_str().unwrap();
     assert!(
@@ -219,10 +217,7 @@ async fn corrupt_record_is_reported_and_does_not_block_other_clusters() {
     env.advance(SETTLE_TIME).await;
     let before = env.api.writes().len();
     env.create_cluster("good", "uid-of-good", &json!({"replicas": 1}));
-    env.wait_until("cluster good is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("good")
-    })
-    .await;
+    env.wait_for_healthy("good").await;
     let corrupt_cluster_writes: Vec<String> = env.api.writes()[before..]
         .iter()
         .filter(|write| write.contains("bad"))
@@ -239,14 +234,10 @@ async fn corrupt_record_is_reported_and_does_not_block_other_clusters() {
 #[tokio::test(start_paused = true)]
 async fn unresponsive_agent_does_not_block_other_clusters() {
     let env = TestEnv::new(6, &[("bad", 1), ("good", 1)]);
-    env.simulation
-        .lock()
-        .unwrap()
-        .unresponsive
-        .insert("bad-0".to_owned());
+    env.simulation().unresponsive.insert("bad-0".to_owned());
     let process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("bad", "uid-of-bad", &json!({"replicas": 1}));
-    env.wait_until("Pod bad-0 exists", WAIT_TIMEOUT, |env| {
+    env.wait_for("Pod bad-0 exists", |env| {
         env.api.get("pods", NAMESPACE, "bad-0").is_some()
     })
     .await;
@@ -256,13 +247,8 @@ async fn unresponsive_agent_does_not_block_other_clusters() {
     })
     .await;
     assert!(!env.is_healthy("bad"));
-    env.simulation.lock().unwrap().unresponsive.clear();
-    env.wait_until(
-        "cluster bad is Healthy once its agent responds",
-        WAIT_TIMEOUT,
-        |env| env.is_healthy("bad"),
-    )
-    .await;
+    env.simulation().unresponsive.clear();
+    env.wait_for_healthy("bad").await;
     assert_eq!(process.metrics.panics.get(), 0);
 }
 
@@ -274,13 +260,11 @@ fn set_invalid_spec(env: &TestEnv) {
 
 #[tokio::test(start_paused = true)]
 async fn invalid_spec_is_reported_and_cluster_stays_healthy() {
-    let env = TestEnv::new(7, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(7, 1).await;
     set_invalid_spec(&env);
     let reconciled = |env: &TestEnv| env.condition("shop", "Reconciled");
     let rejected = |env: &TestEnv| reconciled(env)["reason"] == "SpecRefused";
-    env.wait_until("the spec is refused", WAIT_TIMEOUT, rejected)
-        .await;
+    env.wait_for("the spec is refused", rejected).await;
     let message = reconciled(&env)["message"].clone();
     assert!(
         message.as_str().unwrap().contains("sync_binlog"),
@@ -291,8 +275,7 @@ async fn invalid_spec_is_reported_and_cluster_stays_healthy() {
 
 #[tokio::test(start_paused = true)]
 async fn recreates_pod_on_same_pvc_despite_invalid_spec() {
-    let env = TestEnv::new(8, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(8, 1).await;
     let uid = |plural: &str, name: &str| {
         let object = env.api.get(plural, NAMESPACE, name).unwrap_or_default();
         object["metadata"]["uid"].clone()
@@ -302,15 +285,14 @@ async fn recreates_pod_on_same_pvc_despite_invalid_spec() {
     set_invalid_spec(&env);
     env.api.delete("pods", "shop-0");
     let is_new = |_: &TestEnv| ![pod.clone(), Value::Null].contains(&uid("pods", "shop-0"));
-    env.wait_until("the Pod is recreated", WAIT_TIMEOUT, is_new)
-        .await;
+    env.wait_for("the Pod is recreated", is_new).await;
     assert_eq!(uid("persistentvolumeclaims", "data-shop-0-0"), pvc);
 }
 
 #[tokio::test(start_paused = true)]
 async fn deleted_cluster_leaves_no_metrics_or_pods() {
     let env = TestEnv::new(9, &[("shop", 1)]);
-    env.simulation.lock().unwrap().refuse_next = 3;
+    env.simulation().refuse_next = 3;
     let process = start_healthy_cluster(&env, "shop", 1).await;
     let text = process.metrics.encode();
     assert!(
@@ -319,24 +301,17 @@ async fn deleted_cluster_leaves_no_metrics_or_pods() {
     );
     env.api.delete("mysqlclusters", "shop");
     let metrics_removed = |_: &TestEnv| !process.metrics.encode().contains(r#"cluster="shop""#);
-    env.wait_until(
-        "the cluster's metrics are removed",
-        WAIT_TIMEOUT,
-        metrics_removed,
-    )
-    .await;
-    env.wait_until("the Pod is deleted", WAIT_TIMEOUT, |env| {
-        env.api.all("pods").is_empty()
-    })
-    .await;
+    env.wait_for("the cluster's metrics are removed", metrics_removed)
+        .await;
+    env.wait_for("the Pod is deleted", |env| env.api.all("pods").is_empty())
+        .await;
     env.advance(SETTLE_TIME).await;
     assert_eq!(env.api.all("pods"), [] as [Value; 0]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn retained_pvc_is_annotated_until_reused() {
-    let env = TestEnv::new(9, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(9, 1).await;
     env.api.delete("mysqlclusters", "shop");
     let retention_annotations = |env: &TestEnv| {
         let pvcs = env.api.all("persistentvolumeclaims");
@@ -348,27 +323,16 @@ async fn retained_pvc_is_annotated_until_reused() {
         )
     };
     let is_annotated = |env: &TestEnv| retention_annotations(env).0;
-    env.wait_until(
-        "the PVC is annotated as retained",
-        WAIT_TIMEOUT,
-        is_annotated,
-    )
-    .await;
+    env.wait_for("the PVC is annotated as retained", is_annotated)
+        .await;
     let (_, gtids) = retention_annotations(&env);
     assert!(gtids.is_some_and(|gtids| gtids.contains(':')));
     let spec = json!({"replicas": 1, "adopt": {"clusterUid": "uid-of-shop"}});
     env.create_cluster("shop", "uid-of-the-second", &spec);
-    env.wait_until("the adopting cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
     let is_not_annotated = |env: &TestEnv| retention_annotations(env) == (false, None);
-    env.wait_until(
-        "the retention annotations are removed",
-        WAIT_TIMEOUT,
-        is_not_annotated,
-    )
-    .await;
+    env.wait_for("the retention annotations are removed", is_not_annotated)
+        .await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -378,14 +342,10 @@ async fn missing_pull_secret_is_reported_without_blocking() {
     let pull = json!({"imagePullSecrets": [{"name": "registry"}]});
     let spec = json!({"replicas": 1, "podTemplate": pull});
     env.create_cluster("shop", "uid-of-shop", &spec);
-    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
     let condition = |env: &TestEnv| env.condition("shop", "ReferencesResolved");
     let is_reported = |env: &TestEnv| condition(env)["reason"] == "SecretMissing";
-    env.wait_until("reason SecretMissing", WAIT_TIMEOUT, is_reported)
-        .await;
+    env.wait_for("reason SecretMissing", is_reported).await;
     let message = condition(&env)["message"].as_str().unwrap().to_owned();
     let expected = "Secret registry, referenced by spec.podTemplate.imagePullSecrets, does not exist in \
          namespace db";
@@ -415,31 +375,26 @@ fn matching_event_messages(env: &TestEnv, is_wanted: impl Fn(&Value) -> bool) ->
 
 #[tokio::test(start_paused = true)]
 async fn reclaims_role_label_and_emits_event() {
-    let env = TestEnv::new(10, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(10, 1).await;
     let patch = json!({"metadata": {"labels": {manifests::labels::ROLE: "replica"}}});
     env.apply_as("argocd", "pods", "shop-0", &patch);
     let role = |env: &TestEnv| {
         let pod = env.api.get("pods", NAMESPACE, "shop-0").unwrap_or_default();
         pod["metadata"]["labels"][manifests::labels::ROLE].clone()
     };
-    env.wait_until("the role label is restored", WAIT_TIMEOUT, |env| {
-        role(env) == "primary"
-    })
-    .await;
+    env.wait_for("the role label is restored", |env| role(env) == "primary")
+        .await;
     let has_event = |env: &TestEnv| {
         event_messages(env, "FieldTaken")
             .iter()
             .any(|note| note.contains("argocd"))
     };
-    env.wait_until("a FieldTaken Event", WAIT_TIMEOUT, has_event)
-        .await;
+    env.wait_for("a FieldTaken Event", has_event).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn resolves_and_reports_conflicts_per_field() {
-    let env = TestEnv::new(11, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(11, 1).await;
     let patch = json!({"spec": {
         "type": "LoadBalancer", "selector": {manifests::labels::CLUSTER: "another"},
     }});
@@ -449,12 +404,8 @@ async fn resolves_and_reports_conflicts_per_field() {
         service.unwrap_or_default()["spec"].clone()
     };
     let is_restored = |env: &TestEnv| spec(env)["selector"][manifests::labels::CLUSTER] == "shop";
-    env.wait_until(
-        "the Service selector is restored",
-        WAIT_TIMEOUT,
-        is_restored,
-    )
-    .await;
+    env.wait_for("the Service selector is restored", is_restored)
+        .await;
     assert_eq!(spec(&env)["type"], "LoadBalancer");
     for (reason, field) in [
         ("FieldTaken", ".spec.selector"),
@@ -465,7 +416,7 @@ async fn resolves_and_reports_conflicts_per_field() {
                 .iter()
                 .any(|note| note.contains(field))
         };
-        env.wait_until(reason, WAIT_TIMEOUT, has_event).await;
+        env.wait_for(reason, has_event).await;
     }
     // The conflict must not cause an update loop.
     assert_idle(&env).await;

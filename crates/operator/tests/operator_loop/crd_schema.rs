@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::clusters::{
-    SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages, start_healthy_cluster,
+    SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages, healthy_shop, start_healthy_cluster,
 };
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
@@ -43,12 +43,8 @@ async fn assert_switchover_blocked(env: &TestEnv, words: &[&str]) {
         let why = env.status("shop")["why"].to_string();
         words.iter().all(|word| why.contains(word))
     };
-    env.wait_until(
-        "status.why reports the failed write",
-        WAIT_TIMEOUT,
-        is_reported,
-    )
-    .await;
+    env.wait_for("status.why reports the failed write", is_reported)
+        .await;
     let before = env.api.writes().len();
     env.advance(Duration::from_mins(1)).await;
     let writes = env.api.writes().split_off(before);
@@ -63,14 +59,12 @@ async fn assert_switchover_blocked(env: &TestEnv, words: &[&str]) {
 async fn wait_for_switchover(env: &TestEnv) {
     let is_done =
         |env: &TestEnv| env.status("shop")["lastSwitchover"].is_object() && env.is_healthy("shop");
-    env.wait_until("the switchover is done", WAIT_TIMEOUT, is_done)
-        .await;
+    env.wait_for("the switchover is done", is_done).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn outdated_crd_blocks_record_write_and_is_reported() {
-    let env = TestEnv::new(60, &[("shop", 3)]);
-    let process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, process) = healthy_shop(60, 3).await;
     env.advance(SETTLE_TIME).await;
     let record = env.status("shop")["ha"].clone();
     install_schema(&env, Some("transition"));
@@ -89,8 +83,7 @@ async fn outdated_crd_blocks_record_write_and_is_reported() {
 
 #[tokio::test(start_paused = true)]
 async fn mutated_record_is_reported_and_retried_with_backoff() {
-    let env = TestEnv::new(61, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(61, 3).await;
     env.advance(SETTLE_TIME).await;
     env.api.with_store(|store| {
         store.admission = Some(|plural, object| {
@@ -129,9 +122,8 @@ async fn outdated_crd_blocks_leader_election() {
 
     install_schema(&env, None);
     let is_healthy = |env: &TestEnv| env.is_healthy("shop");
-    env.wait_until(
+    env.wait_for(
         "the operator is elected and the cluster is Healthy",
-        WAIT_TIMEOUT,
         is_healthy,
     )
     .await;

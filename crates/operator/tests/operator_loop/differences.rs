@@ -4,13 +4,13 @@ use katazuke_core::Ordinal;
 use serde_json::json;
 use sim::SimulatedCluster;
 
-use crate::clusters::{WAIT_TIMEOUT, start_healthy_cluster};
+use crate::clusters::healthy_shop;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 
 const PVCS: &str = "persistentvolumeclaims";
 
 async fn wait_for_repairs(env: &TestEnv, instances: &[&str]) {
-    env.wait_until("the repairs", WAIT_TIMEOUT, |env| {
+    env.wait_for("the repairs", |env| {
         let mut events = env.api.all("events");
         events.retain(|it| it["reason"] == "RowsRepaired");
         let is_repaired = |name: &&str| {
@@ -29,8 +29,7 @@ async fn wait_for_repairs(env: &TestEnv, instances: &[&str]) {
 
 #[tokio::test(start_paused = true)]
 async fn statement_that_stops_every_applier_is_repaired_unattended() {
-    let env = TestEnv::new(53, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(53, 3).await;
     env.with_model("shop", SimulatedCluster::write_unrepeatable_statement);
     wait_for_repairs(&env, &["shop-1", "shop-2"]).await;
     assert_eq!(env.primary("shop"), Some(Ordinal(0)));
@@ -38,10 +37,9 @@ async fn statement_that_stops_every_applier_is_repaired_unattended() {
 
 #[tokio::test(start_paused = true)]
 async fn trusted_replica_replaces_a_corrupt_primary() {
-    let env = TestEnv::new(54, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(54, 3).await;
     env.with_model("shop", |model| model.corrupt_row(Ordinal(0)));
-    env.wait_until("the question", WAIT_TIMEOUT, |env| {
+    env.wait_for("the question", |env| {
         env.status("shop")["why"]
             .to_string()
             .contains("--trust shop-2")

@@ -29,7 +29,7 @@ fn lag(state: &mut AgentState) {
 }
 
 fn report(env: &TestEnv, adjust: Option<fn(&mut AgentState)>) {
-    env.simulation.lock().unwrap().adjust_state = adjust;
+    env.simulation().adjust_state = adjust;
 }
 
 fn budget(env: &TestEnv) -> Value {
@@ -98,8 +98,7 @@ async fn new_leader_continues_the_hold_until_its_original_limit() {
     let process = OperatorProcess::start(&env, "operator-b", 0);
     let is_leading = |_: &TestEnv| sample_value(&process, "evictions_held", "").is_some();
     let takeover = async {
-        env.wait_until("a new leader", WAIT_TIMEOUT, is_leading)
-            .await;
+        env.wait_for("a new leader", is_leading).await;
         env.advance(Duration::from_secs(5)).await;
         report(&env, Some(lag));
     };
@@ -203,14 +202,11 @@ async fn budget_that_is_deleted_after_a_field_conflict_is_recreated_whole() {
     let patch = json!({"spec": {"minAvailable": 2}});
     env.apply_as("kubectl-patch", BUDGETS, "shop", &patch);
     let has_conflict = |env: &TestEnv| env.condition("shop", "FieldConflict")["status"] == "True";
-    env.wait_until("a field conflict", WAIT_TIMEOUT, has_conflict)
-        .await;
+    env.wait_for("a field conflict", has_conflict).await;
     env.api.delete(BUDGETS, "shop");
     wait_for_budget(&env, 3, WAIT_TIMEOUT).await;
-    env.wait_until("the conflict to end", WAIT_TIMEOUT, |env| {
-        !has_conflict(env)
-    })
-    .await;
+    env.wait_for("the conflict to end", |env| !has_conflict(env))
+        .await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -256,7 +252,6 @@ async fn standby_cannot_be_evicted_during_its_first_copy() {
 
     report(&env, None);
     let is_evictable = |env: &TestEnv| annotations(env) == json!(["true", null]);
-    env.wait_until("the normal annotations", WAIT_TIMEOUT, is_evictable)
-        .await;
+    env.wait_for("the normal annotations", is_evictable).await;
     assert_eq!(env.deleted(), [] as [String; 0]);
 }

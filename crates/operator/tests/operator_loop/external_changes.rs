@@ -6,7 +6,8 @@ use fake_api::fault::Fault;
 use serde_json::{Value, json};
 
 use crate::clusters::{
-    SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages, start_healthy_cluster, start_standby,
+    SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages, healthy_shop, start_healthy_cluster,
+    start_standby,
 };
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 
@@ -29,8 +30,7 @@ fn has_event(env: &TestEnv, reason: &str, words: &[&str]) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn restores_removed_labels_without_failover() {
-    let env = TestEnv::new(20, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(20, 3).await;
     env.advance(SETTLE_TIME).await;
     let epoch = env.status("shop")["ha"]["epoch"].clone();
     for (plural, name) in [
@@ -82,10 +82,7 @@ async fn restores_changed_cluster_label() {
     let env = TestEnv::new(21, &[("shop", 1), ("other", 1)]);
     let _process = start_healthy_cluster(&env, "shop", 1).await;
     env.create_cluster("other", "uid-of-other", &json!({"replicas": 1}));
-    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("other")
-    })
-    .await;
+    env.wait_for_healthy("other").await;
     env.api.change("pods", "shop-0", |pod| {
         pod["metadata"]["labels"][manifests::labels::CLUSTER] = json!("other");
     });
@@ -99,8 +96,7 @@ async fn restores_changed_cluster_label() {
 
 #[tokio::test(start_paused = true)]
 async fn deletes_only_owned_obsolete_objects() {
-    let env = TestEnv::new(22, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(22, 1).await;
     let owned_object = |name: &str, owner: &str| {
         json!({
             "apiVersion": "v1",
@@ -124,7 +120,7 @@ async fn deletes_only_owned_obsolete_objects() {
     }
     for plural in ["services", "secrets", "configmaps"] {
         let is_deleted = |env: &TestEnv| get(env, plural, "shop-former").is_null();
-        env.wait_until(plural, WAIT_TIMEOUT, is_deleted).await;
+        env.wait_for(plural, is_deleted).await;
     }
     env.advance(SETTLE_TIME).await;
     for plural in ["services", "secrets", "configmaps"] {
@@ -135,8 +131,7 @@ async fn deletes_only_owned_obsolete_objects() {
 
 #[tokio::test(start_paused = true)]
 async fn restores_removed_field_and_names_spec_field() {
-    let env = TestEnv::new(23, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(23, 1).await;
     env.api.change("services", "shop-primary", |service| {
         service["spec"].as_object_mut().unwrap().remove("selector");
     });
@@ -159,8 +154,7 @@ async fn restores_removed_field_and_names_spec_field() {
             ],
         )
     };
-    env.wait_until("a FieldPutBack Event", WAIT_TIMEOUT, is_reported)
-        .await;
+    env.wait_for("a FieldPutBack Event", is_reported).await;
     assert_idle(&env).await;
 }
 
@@ -191,8 +185,7 @@ async fn accepts_field_mutated_by_admission() {
 
 #[tokio::test(start_paused = true)]
 async fn update_loop_is_reported_and_rate_limited() {
-    let env = TestEnv::new(25, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(25, 1).await;
     env.advance(SETTLE_TIME).await;
     let service_writes = |env: &TestEnv| {
         let writes = env.api.writes();
@@ -227,23 +220,16 @@ async fn update_loop_is_reported_and_rate_limited() {
         let service = get(env, "services", "shop-primary");
         service["spec"]["selector"][manifests::labels::CLUSTER] == "shop"
     };
-    env.wait_until(
-        "the selector is restored after the loop ends",
-        WAIT_TIMEOUT,
-        is_restored,
-    )
-    .await;
-    env.wait_until("ReconcileUnstable is False", WAIT_TIMEOUT, |env| {
-        unstable(env, "False")
-    })
-    .await;
+    env.wait_for("the selector is restored after the loop ends", is_restored)
+        .await;
+    env.wait_for("ReconcileUnstable is False", |env| unstable(env, "False"))
+        .await;
     assert_idle(&env).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn yields_successive_conflicting_fields() {
-    let env = TestEnv::new(26, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(26, 1).await;
     env.advance(SETTLE_TIME).await;
     for (field, value) in [
         ("type", json!("LoadBalancer")),
@@ -269,8 +255,7 @@ async fn yields_successive_conflicting_fields() {
 
 #[tokio::test(start_paused = true)]
 async fn api_rejection_is_not_reported_as_update_loop() {
-    let env = TestEnv::new(27, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(27, 1).await;
     env.advance(SETTLE_TIME).await;
     env.api.set_faults(Some(Box::new(|call| {
         (call.is_write() && call.plural == "services").then_some(Fault::Reject(403))
@@ -289,8 +274,7 @@ async fn api_rejection_is_not_reported_as_update_loop() {
     assert_eq!(find_condition("ReconcileUnstable")["status"], "False");
     env.api.set_faults(None);
     let is_restored = |env: &TestEnv| !get(env, "services", "shop-primary").is_null();
-    env.wait_until("the Service is recreated", WAIT_TIMEOUT, is_restored)
-        .await;
+    env.wait_for("the Service is recreated", is_restored).await;
 }
 
 #[tokio::test(start_paused = true)]

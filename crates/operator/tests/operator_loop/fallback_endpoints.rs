@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::clusters::WAIT_TIMEOUT;
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 
@@ -45,8 +44,7 @@ async fn healthy_cluster(seed: u64) -> (TestEnv, OperatorProcess) {
     let process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 3}));
     let is_healthy = |env: &TestEnv| env.is_healthy("shop");
-    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, is_healthy)
-        .await;
+    env.wait_for("the cluster is Healthy", is_healthy).await;
     (env, process)
 }
 
@@ -68,8 +66,7 @@ async fn fallback_slice_routes_to_primary_until_controller_catches_up() {
         let events = env.api.all("events");
         events.iter().any(|event| event["reason"] == "WritersLed")
     };
-    env.wait_until("a WritersLed Event", WAIT_TIMEOUT, has_event)
-        .await;
+    env.wait_for("a WritersLed Event", has_event).await;
     env.advance(Duration::from_mins(1)).await;
     assert_eq!(target_pods(&env, "theirs"), Some(vec!["shop-9".to_owned()]));
 
@@ -77,12 +74,8 @@ async fn fallback_slice_routes_to_primary_until_controller_catches_up() {
         slice["endpoints"][0]["targetRef"]["name"] = primary.clone().into();
     });
     let is_deleted = |env: &TestEnv| target_pods(env, FALLBACK_SLICE).is_none();
-    env.wait_until(
-        "the fallback EndpointSlice is deleted",
-        WAIT_TIMEOUT,
-        is_deleted,
-    )
-    .await;
+    env.wait_for("the fallback EndpointSlice is deleted", is_deleted)
+        .await;
     let writes = env.api.writes().split_off(before);
     let to_slices: Vec<_> = writes
         .into_iter()
@@ -93,8 +86,5 @@ async fn fallback_slice_routes_to_primary_until_controller_catches_up() {
         format!("DELETE endpointslices/{FALLBACK_SLICE}"),
     ];
     assert_eq!(to_slices, expected);
-    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
 }

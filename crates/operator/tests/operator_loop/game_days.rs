@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use crate::clusters::{WAIT_TIMEOUT, assert_idle, event_messages, start_healthy_cluster};
+use crate::clusters::{assert_idle, event_messages, healthy_shop};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 
@@ -48,8 +48,7 @@ fn pods(env: &TestEnv) -> Vec<Value> {
 
 #[tokio::test(start_paused = true)]
 async fn spec_toggles_game_days_without_changing_pods() {
-    let env = TestEnv::new(30, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(30, 3).await;
     assert_idle(&env).await;
     assert!(
         game_days_disabled(&env),
@@ -58,69 +57,46 @@ async fn spec_toggles_game_days_without_changing_pods() {
     let before = pods(&env);
 
     set_game_days(&env, &json!({"blastClassMax": 2}));
-    env.wait_until(
+    env.wait_for(
         "the game day certificate is issued and pinned",
-        WAIT_TIMEOUT,
         game_days_enabled,
     )
     .await;
     let is_allowed = |env: &TestEnv| env.condition("shop", "GameDaysAllowed")["status"] == "True";
-    env.wait_until(
-        "condition GameDaysAllowed is updated",
-        WAIT_TIMEOUT,
-        is_allowed,
-    )
-    .await;
+    env.wait_for("condition GameDaysAllowed is updated", is_allowed)
+        .await;
     assert_idle(&env).await;
     assert_eq!(pods(&env), before);
 
     set_game_days(&env, &Value::Null);
-    env.wait_until(
-        "the game day certificates are removed",
-        WAIT_TIMEOUT,
-        game_days_disabled,
-    )
-    .await;
+    env.wait_for("the game day certificates are removed", game_days_disabled)
+        .await;
     let is_condition_removed = |env: &TestEnv| env.condition("shop", "GameDaysAllowed").is_null();
-    env.wait_until(
-        "condition GameDaysAllowed is removed",
-        WAIT_TIMEOUT,
-        is_condition_removed,
-    )
-    .await;
+    env.wait_for("condition GameDaysAllowed is removed", is_condition_removed)
+        .await;
     assert_idle(&env).await;
     assert_eq!(pods(&env), before);
 }
 
 #[tokio::test(start_paused = true)]
 async fn operator_without_flag_removes_certificates() {
-    let env = TestEnv::new(31, &[("shop", 3)]);
-    let process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, process) = healthy_shop(31, 3).await;
     set_game_days(&env, &json!({"blastClassMax": 2}));
-    env.wait_until(
+    env.wait_for(
         "the game day certificate is issued and pinned",
-        WAIT_TIMEOUT,
         game_days_enabled,
     )
     .await;
     drop(process);
 
-    env.simulation.lock().unwrap().game_days_disabled = true;
+    env.simulation().game_days_disabled = true;
     let _next = OperatorProcess::start(&env, "operator-b", 0);
-    env.wait_until(
-        "the game day certificates are removed",
-        WAIT_TIMEOUT,
-        game_days_disabled,
-    )
-    .await;
+    env.wait_for("the game day certificates are removed", game_days_disabled)
+        .await;
     let condition = |env: &TestEnv| env.condition("shop", "GameDaysAllowed");
     let refused = |env: &TestEnv| condition(env)["reason"] == "OperatorNotArmed";
-    env.wait_until(
-        "condition GameDaysAllowed is updated",
-        WAIT_TIMEOUT,
-        refused,
-    )
-    .await;
+    env.wait_for("condition GameDaysAllowed is updated", refused)
+        .await;
     assert_eq!(
         condition(&env)["message"],
         "Game days cannot run: spec.gameDays allows faults up to blast class 2, but game days \
@@ -133,22 +109,16 @@ async fn operator_without_flag_removes_certificates() {
 
 #[tokio::test(start_paused = true)]
 async fn removes_externally_restored_certificate() {
-    let env = TestEnv::new(32, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(32, 3).await;
     let restored = json!({"data": {"gameday.crt": "eA=="}});
     env.apply_as("backup", "secrets", "shop-tls-1", &restored);
-    env.wait_until(
-        "the game day certificate is removed",
-        WAIT_TIMEOUT,
-        game_days_disabled,
-    )
-    .await;
+    env.wait_for("the game day certificate is removed", game_days_disabled)
+        .await;
     let has_event = |env: &TestEnv| {
         let all = event_messages(env, "FieldPutBack");
         all.iter()
             .any(|note| note.contains(".data.gameday.crt of Secret shop-tls-1"))
     };
-    env.wait_until("a FieldPutBack Event", WAIT_TIMEOUT, has_event)
-        .await;
+    env.wait_for("a FieldPutBack Event", has_event).await;
     assert_idle(&env).await;
 }

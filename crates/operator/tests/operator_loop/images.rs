@@ -80,7 +80,7 @@ async fn unusable_image_stops_no_instance() {
 async fn new_leader_recreates_pods_with_the_accepted_image() {
     let (env, process) = start("mysql:9.7", 2).await;
     update_spec(&env, &json!({"image": "mysql:8.4", "offline": true}));
-    env.wait_until("all instance Pods are deleted", WAIT_TIMEOUT, |env| {
+    env.wait_for("all instance Pods are deleted", |env| {
         instance_pods(env).is_empty()
     })
     .await;
@@ -161,7 +161,7 @@ async fn image_that_fails_to_start_is_rolled_back_once() {
 async fn revert_upgrade_to(new: &str) -> (TestEnv, OperatorProcess) {
     let (env, process) = start("mysql:8.4", 3).await;
     update_spec(&env, &json!({"image": new}));
-    env.wait_until(new, WAIT_TIMEOUT, |env| {
+    env.wait_for(new, |env| {
         instance_pods(env).iter().any(|pod| image(pod) == new)
     })
     .await;

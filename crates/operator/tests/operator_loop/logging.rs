@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, start_healthy_cluster};
+use crate::clusters::{SETTLE_TIME, healthy_shop};
 use crate::fake::log;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 
@@ -15,8 +15,7 @@ fn lines_with_message<'a>(lines: &'a [Value], message: &'a str) -> impl Iterator
 #[tokio::test(start_paused = true)]
 async fn log_lines_include_cluster_and_pass() {
     log::start_capture();
-    let env = TestEnv::new(1, &[("shop", 2)]);
-    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, _process) = healthy_shop(1, 2).await;
     env.advance(SETTLE_TIME).await;
     let lines = log::take_lines();
 
@@ -77,8 +76,7 @@ async fn log_lines_include_cluster_and_pass() {
 #[tokio::test(start_paused = true)]
 async fn label_repair_is_logged_with_its_own_pass() {
     log::start_capture();
-    let env = TestEnv::new(2, &[("shop", 2)]);
-    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, _process) = healthy_shop(2, 2).await;
     env.advance(SETTLE_TIME).await;
     env.api.change("pods", "shop-0", |pod| {
         let labels = pod["metadata"]["labels"].as_object_mut().unwrap();
@@ -86,8 +84,7 @@ async fn label_repair_is_logged_with_its_own_pass() {
     });
     let is_field_put_back = |event: &Value| event["reason"] == "FieldPutBack";
     let has_event = |env: &TestEnv| env.api.all("events").iter().any(is_field_put_back);
-    env.wait_until("a FieldPutBack Event", WAIT_TIMEOUT, has_event)
-        .await;
+    env.wait_for("a FieldPutBack Event", has_event).await;
     let lines = log::take_lines();
     let line = lines_with_message(&lines, "event published")
         .find(|line| is_field_put_back(line))

@@ -37,7 +37,7 @@ async fn advance_to(env: &TestEnv, time: Duration) {
 
 async fn wait_for_pending(env: &TestEnv, work: &[&str]) -> Value {
     env.advance(SETTLE_TIME).await;
-    env.wait_until(&format!("{work:?} is pending"), WAIT_TIMEOUT, |env| {
+    env.wait_for(&format!("{work:?} is pending"), |env| {
         env.status("shop")["maintenance"]["pending"] == json!(work)
             && env.is_healthy("shop")
             && env.condition("shop", "Ready")["status"] == "True"
@@ -47,7 +47,7 @@ async fn wait_for_pending(env: &TestEnv, work: &[&str]) -> Value {
 }
 
 async fn wait_for_deletions(env: &TestEnv, count: usize) {
-    env.wait_until(&format!("{count} deletions"), WAIT_TIMEOUT, |env| {
+    env.wait_for(&format!("{count} deletions"), |env| {
         deleted_instances(env).len() >= count
     })
     .await;
@@ -173,7 +173,7 @@ async fn request_starts_only_the_work_that_it_names() {
             assert_eq!(deleted_instances(&env).len(), 3 * round);
             annotate(&env, START_MAINTENANCE, &requests[round]);
         }
-        env.wait_until(amount, WAIT_TIMEOUT, |env| {
+        env.wait_for(amount, |env| {
             env.is_healthy("shop") && memory_limits(env) == json!([amount, amount, amount])
         })
         .await;
@@ -187,7 +187,7 @@ async fn scaling_switchover_and_requested_restart_leave_the_upgrade_pending() {
     update_spec(&env, &json!({"image": NEW}));
     let pending = wait_for_pending(&env, &["Upgrade"]).await;
     annotate(&env, SWITCHOVER, &json!("first to=shop-1"));
-    env.wait_until("a switchover", WAIT_TIMEOUT, |env| {
+    env.wait_for("a switchover", |env| {
         env.status("shop")["primary"] == "shop-1"
     })
     .await;
@@ -319,10 +319,10 @@ async fn upgrade_is_checked_when_it_is_postponed_and_when_it_starts() {
     update_spec(&env, &json!({"image": NEW}));
     wait_for_pending(&env, &["Upgrade"]).await;
     let problem = [("shop-0".to_owned(), UpgradeAnswer::Problem)];
-    env.simulation.lock().unwrap().upgrade_answers = problem.into();
+    env.simulation().upgrade_answers = problem.into();
     advance_to(&env, OPENS + Duration::from_mins(1) + SETTLE_TIME).await;
     wait_for_unreconciled(&env, &["is held"]).await;
-    env.simulation.lock().unwrap().upgrade_answers.clear();
+    env.simulation().upgrade_answers.clear();
     wait_for_pending(&env, &["Upgrade"]).await;
     assert_eq!(deleted_instances(&env), NONE);
 }

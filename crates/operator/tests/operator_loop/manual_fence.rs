@@ -2,9 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::clusters::{
-    SETTLE_TIME, WAIT_TIMEOUT, assert_idle, cluster_event_messages, start_healthy_cluster,
-};
+use crate::clusters::{SETTLE_TIME, assert_idle, cluster_event_messages, healthy_shop};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 
@@ -46,13 +44,12 @@ fn event_count(env: &TestEnv, reason: &str) -> usize {
 
 #[tokio::test(start_paused = true)]
 async fn fenced_replica_keeps_pod_and_pvc_and_rejoins() {
-    let env = TestEnv::new(21, &[("shop", 3)]);
-    let process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, process) = healthy_shop(21, 3).await;
     env.advance(SETTLE_TIME).await;
     let [pod, pvc, role] = uids_and_role(&env, "shop-2");
     assert_eq!(role, "replica");
     fence(&env, &json!("shop-2"));
-    env.wait_until("the instance is Fenced", WAIT_TIMEOUT, |env| {
+    env.wait_for("the instance is Fenced", |env| {
         situation(env, "shop-2") == "Fenced"
     })
     .await;
@@ -81,10 +78,7 @@ async fn fenced_replica_keeps_pod_and_pvc_and_rejoins() {
     assert_idle(&env).await;
 
     unfence(&env);
-    env.wait_until("the cluster is Healthy again", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
     env.advance(SETTLE_TIME).await;
     assert_eq!(uids_and_role(&env, "shop-2"), [pod, pvc, json!("replica")]);
     let events = (
@@ -98,13 +92,11 @@ async fn fenced_replica_keeps_pod_and_pvc_and_rejoins() {
 /// A rejected annotation value is reported and counted once (V2).
 #[tokio::test(start_paused = true)]
 async fn rejected_fence_is_reported_in_status_event_and_metric() {
-    let env = TestEnv::new(23, &[("shop", 3)]);
-    let process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, process) = healthy_shop(23, 3).await;
     env.advance(SETTLE_TIME).await;
     fence(&env, &json!("shop-7"));
     let has_event = |env: &TestEnv| !cluster_event_messages(env, "FenceRefused").is_empty();
-    env.wait_until("a FenceRefused Event", WAIT_TIMEOUT, has_event)
-        .await;
+    env.wait_for("a FenceRefused Event", has_event).await;
     assert_idle(&env).await;
     let why = env.status("shop")["why"].clone();
     let expected =
@@ -119,8 +111,7 @@ async fn rejected_fence_is_reported_in_status_event_and_metric() {
         shop["metadata"]["annotations"]["mysql.katazuke.dev/swichover"] = json!("m1");
     });
     let has_event = |env: &TestEnv| !cluster_event_messages(env, "AnnotationUnknown").is_empty();
-    env.wait_until("an AnnotationUnknown Event", WAIT_TIMEOUT, has_event)
-        .await;
+    env.wait_for("an AnnotationUnknown Event", has_event).await;
 
     // A new leader sees in the status that the Event was already published.
     drop(process);
@@ -131,13 +122,12 @@ async fn rejected_fence_is_reported_in_status_event_and_metric() {
 
 #[tokio::test(start_paused = true)]
 async fn fenced_primary_switches_over_before_stopping() {
-    let env = TestEnv::new(22, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(22, 3).await;
     env.advance(SETTLE_TIME).await;
     let old = format!("shop-{}", env.primary("shop").unwrap());
     let [pod, pvc, _] = uids_and_role(&env, &old);
     fence(&env, &json!(old));
-    env.wait_until("the instance is Fenced", WAIT_TIMEOUT, |env| {
+    env.wait_for("the instance is Fenced", |env| {
         situation(env, &old) == "Fenced"
     })
     .await;

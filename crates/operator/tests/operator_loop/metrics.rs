@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::clusters::{WAIT_TIMEOUT, start_healthy_cluster};
+use crate::clusters::healthy_shop;
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
 
@@ -18,8 +18,7 @@ pub(crate) fn sample_value(process: &OperatorProcess, name: &str, labels: &str) 
 
 #[tokio::test(start_paused = true)]
 async fn failover_records_situations_steps_and_downtime() {
-    let env = TestEnv::new(21, &[("shop", 3)]);
-    let process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, process) = healthy_shop(21, 3).await;
     let label = |situation| format!(r#",situation="{situation}""#);
     let step_labels = |step| format!(r#",transition="Failover",step="{step}""#);
     assert_eq!(
@@ -32,8 +31,7 @@ async fn failover_records_situations_steps_and_downtime() {
         let has_new_primary = env.primary("shop").is_some_and(|now| now != previous);
         has_new_primary && env.is_healthy("shop")
     };
-    env.wait_until("a new primary", WAIT_TIMEOUT, has_failed_over)
-        .await;
+    env.wait_for("a new primary", has_failed_over).await;
 
     assert_eq!(sample_value(&process, "failovers_total", ""), Some(1.0));
     for situation in ["FailingOver", "Promoting"] {
@@ -56,13 +54,11 @@ async fn failover_records_situations_steps_and_downtime() {
 /// first of these writes must therefore also set the situation.
 #[tokio::test(start_paused = true)]
 async fn first_failover_write_sets_situation() {
-    let env = TestEnv::new(23, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(23, 3).await;
     let previous = env.primary("shop").unwrap();
     env.with_model("shop", |model| model.kill_mysqld(previous));
     let has_failed_over = |env: &TestEnv| env.primary("shop").is_some_and(|now| now != previous);
-    env.wait_until("a new primary", WAIT_TIMEOUT, has_failed_over)
-        .await;
+    env.wait_for("a new primary", has_failed_over).await;
     let first = env.api.with_store(|store| {
         let mut states = store.history.iter().map(|change| &change.object["status"]);
         let fails_over = |status: &&Value| status["ha"]["transition"]["kind"] == "Failover";
@@ -75,8 +71,7 @@ async fn first_failover_write_sets_situation() {
 
 #[tokio::test(start_paused = true)]
 async fn exports_errant_transactions_and_certificate_expiry_per_instance() {
-    let env = TestEnv::new(22, &[("shop", 3)]);
-    let process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, process) = healthy_shop(22, 3).await;
     let label = |ordinal| format!(r#",instance="shop-{ordinal}""#);
     let per_instance =
         |name| [0, 1, 2].map(|ordinal| sample_value(&process, name, &label(ordinal)));
@@ -88,22 +83,17 @@ async fn exports_errant_transactions_and_certificate_expiry_per_instance() {
             .iter()
             .all(|expiry| *expiry > Some(0.0) && *expiry < ca_expiry)
     };
-    env.wait_until(
-        "the certificate expiry metrics are exported",
-        WAIT_TIMEOUT,
-        is_exported,
-    )
-    .await;
+    env.wait_for("the certificate expiry metrics are exported", is_exported)
+        .await;
     assert_eq!(per_instance("errant_transactions"), [Some(0.0); 3]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn write_gap_includes_the_scan_of_the_binary_log() {
-    let env = TestEnv::new(24, &[("shop", 3)]);
-    let process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, process) = healthy_shop(24, 3).await;
     env.with_model("shop", sim::SimulatedCluster::stop_writing);
     env.advance(Duration::from_secs(20)).await;
-    env.simulation.lock().unwrap().adjust_state = Some(|state| {
+    env.simulation().adjust_state = Some(|state| {
         if let wire::MysqldState::Running { server } = &mut state.mysqld {
             // Writing the application's account would be a completed commit.
             server.app_ready = true;
@@ -116,16 +106,14 @@ async fn write_gap_includes_the_scan_of_the_binary_log() {
         shop["metadata"]["annotations"]["mysql.katazuke.dev/switchover"] = json!("r-1");
     });
     let switchover = |env: &TestEnv| env.status("shop")["lastSwitchover"].clone();
-    env.wait_until("a switchover", WAIT_TIMEOUT, |env| {
-        switchover(env).is_object()
-    })
-    .await;
+    env.wait_for("a switchover", |env| switchover(env).is_object())
+        .await;
     env.advance(Duration::from_secs(4)).await;
     let gap = |env: &TestEnv| switchover(env)["writeGapMilliseconds"].as_u64();
     assert_eq!(gap(&env), None);
 
-    env.simulation.lock().unwrap().adjust_state = None;
-    env.wait_until("the write gap", WAIT_TIMEOUT, |env| gap(env).is_some())
+    env.simulation().adjust_state = None;
+    env.wait_for("the write gap", |env| gap(env).is_some())
         .await;
     assert!(matches!(gap(&env), Some(4_000..6_000)), "{:?}", gap(&env));
     assert_eq!(

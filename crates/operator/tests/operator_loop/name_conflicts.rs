@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::clusters::{
-    IDLE_PERIOD, SETTLE_TIME, WAIT_TIMEOUT, assert_idle, cluster_event_messages, event_messages,
+    IDLE_PERIOD, SETTLE_TIME, assert_idle, cluster_event_messages, event_messages, healthy_shop,
     start_healthy_cluster,
 };
 use crate::fake::operator_process::OperatorProcess;
@@ -34,13 +34,6 @@ fn create(env: &TestEnv, name: &str) {
     env.create_cluster(name, &format!("uid-of-{name}"), &json!({"replicas": 1}));
 }
 
-async fn wait_until_healthy(env: &TestEnv, name: &str) {
-    env.wait_until(&format!("{name} is Healthy"), WAIT_TIMEOUT, |s| {
-        s.is_healthy(name)
-    })
-    .await;
-}
-
 async fn assert_later_cluster_is_blocked(first: &str, later: &str, shared: &str) {
     let env = TestEnv::new(40, &[(first, 2), (later, 1)]);
     let _process = start_healthy_cluster(&env, first, 2).await;
@@ -48,8 +41,7 @@ async fn assert_later_cluster_is_blocked(first: &str, later: &str, shared: &str)
     let before = service(&env, shared);
     create(&env, later);
     let refused = |env: &TestEnv| env.condition(later, "Reconciled")["reason"] == "NameTaken";
-    env.wait_until("reason NameTaken", WAIT_TIMEOUT, refused)
-        .await;
+    env.wait_for("reason NameTaken", refused).await;
     let expected = format!(
         "MySQLCluster {later} needs Service {shared}, but MySQLCluster {first} already uses \
          that name. The cluster cannot be provisioned. Delete MySQLCluster {later} and recreate \
@@ -66,15 +58,14 @@ async fn assert_later_cluster_is_blocked(first: &str, later: &str, shared: &str)
     // The name stays reserved while the Service is deleted.
     env.api.delete("services", shared);
     let is_recreated = |env: &TestEnv| service(env, shared)["spec"] == before["spec"];
-    env.wait_until("the Service is recreated", WAIT_TIMEOUT, is_recreated)
-        .await;
+    env.wait_for("the Service is recreated", is_recreated).await;
     env.api.delete("pods", &format!("{first}-1"));
     env.advance(SETTLE_TIME).await;
-    wait_until_healthy(&env, first).await;
+    env.wait_for_healthy(first).await;
     assert_eq!(objects_of(&env, later), [] as [String; 0]);
 
     env.delete_foreground(first);
-    wait_until_healthy(&env, later).await;
+    env.wait_for_healthy(later).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -101,12 +92,8 @@ async fn only_one_of_two_conflicting_clusters_is_provisioned() {
     create(&env, "x");
     create(&env, "x-primary");
     let is_either_healthy = |env: &TestEnv| env.is_healthy("x") || env.is_healthy("x-primary");
-    env.wait_until(
-        "one of the clusters is Healthy",
-        WAIT_TIMEOUT,
-        is_either_healthy,
-    )
-    .await;
+    env.wait_for("one of the clusters is Healthy", is_either_healthy)
+        .await;
     let other = if env.is_healthy("x") {
         "x-primary"
     } else {
@@ -123,7 +110,7 @@ async fn running_cluster_reports_name_conflict_without_update_loop() {
     let env = TestEnv::new(42, &[("x", 1), ("other", 1)]);
     let _process = start_healthy_cluster(&env, "x", 1).await;
     create(&env, "other");
-    wait_until_healthy(&env, "other").await;
+    env.wait_for_healthy("other").await;
     env.api.change("services", "x-replica", |service| {
         let metadata = &mut service["metadata"];
         metadata["labels"][manifests::labels::CLUSTER] = json!("other");
@@ -132,8 +119,7 @@ async fn running_cluster_reports_name_conflict_without_update_loop() {
         metadata["ownerReferences"][0]["uid"] = json!("uid-of-other");
     });
     let refused = |env: &TestEnv| env.condition("x", "Reconciled")["reason"] == "NameTaken";
-    env.wait_until("reason NameTaken", WAIT_TIMEOUT, refused)
-        .await;
+    env.wait_for("reason NameTaken", refused).await;
     assert_idle(&env).await;
     assert!(env.is_healthy("x"));
 }
@@ -143,7 +129,7 @@ async fn instance_may_share_name_with_another_cluster() {
     let env = TestEnv::new(43, &[("x", 2), ("x-1", 2)]);
     let _process = start_healthy_cluster(&env, "x", 2).await;
     env.create_cluster("x-1", "uid-of-x-1", &json!({"replicas": 2}));
-    wait_until_healthy(&env, "x-1").await;
+    env.wait_for_healthy("x-1").await;
     assert_idle(&env).await;
     for cluster in ["x", "x-1"] {
         assert!(env.is_healthy(cluster), "{cluster}");
@@ -153,15 +139,13 @@ async fn instance_may_share_name_with_another_cluster() {
 
 #[tokio::test(start_paused = true)]
 async fn malformed_switchover_is_rejected_with_example() {
-    let env = TestEnv::new(44, &[("shop", 2)]);
-    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, _process) = healthy_shop(44, 2).await;
     let epoch = env.status("shop")["ha"]["epoch"].clone();
     env.api.change("mysqlclusters", "shop", |shop| {
         shop["metadata"]["annotations"][manifests::labels::SWITCHOVER] = json!("to=shop-0");
     });
     let has_event = |env: &TestEnv| !cluster_event_messages(env, "SwitchoverRefused").is_empty();
-    env.wait_until("a SwitchoverRefused Event", WAIT_TIMEOUT, has_event)
-        .await;
+    env.wait_for("a SwitchoverRefused Event", has_event).await;
     assert_idle(&env).await;
     let messages = cluster_event_messages(&env, "SwitchoverRefused");
     assert_eq!(messages.len(), 1, "{messages:?}");
@@ -176,8 +160,7 @@ async fn malformed_switchover_is_rejected_with_example() {
 
 #[tokio::test(start_paused = true)]
 async fn pod_without_spec_hash_restarts_only_on_spec_change() {
-    let env = TestEnv::new(45, &[("shop", 2)]);
-    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, _process) = healthy_shop(45, 2).await;
     for pod in ["shop-0", "shop-1"] {
         env.api.change("pods", pod, |pod| {
             let annotations = pod["metadata"]["annotations"].as_object_mut().unwrap();
@@ -196,14 +179,13 @@ async fn pod_without_spec_hash_restarts_only_on_spec_change() {
                 .iter()
                 .all(|pod| pod["spec"]["containers"][0]["image"] == "mysql:9.7.9")
     };
-    env.wait_until("both Pods have the new image", WAIT_TIMEOUT, restarted)
+    env.wait_for("both Pods have the new image", restarted)
         .await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn backs_off_in_terminating_namespace() {
-    let env = TestEnv::new(46, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(46, 3).await;
     env.advance(SETTLE_TIME).await;
     let attempts = Arc::new(Mutex::new(Vec::new()));
     let recorded = attempts.clone();
@@ -233,8 +215,7 @@ async fn backs_off_in_terminating_namespace() {
 
 #[tokio::test(start_paused = true)]
 async fn status_names_the_terminating_namespace_that_took_the_pods() {
-    let env = TestEnv::new(46, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(46, 3).await;
     env.advance(SETTLE_TIME).await;
     env.api.set_faults(Some(Box::new(|call| {
         (*call.method == http::Method::POST).then_some(Fault::NamespaceTerminating)

@@ -8,7 +8,7 @@ use manifests::labels::{ADOPT_VOLUMES, NAME};
 use serde_json::{Value, json};
 use sim::SimulatedCluster;
 
-use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, start_healthy_cluster, uids};
+use crate::clusters::{SETTLE_TIME, assert_idle, healthy_shop, uids};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 
@@ -54,8 +54,7 @@ fn edit_objects(env: &TestEnv, edit: impl Fn(&ObjectKey, &mut Value) -> bool) {
 
 /// A cluster with the labels of the released commits, and no running operator.
 async fn released_cluster(seed: u64) -> TestEnv {
-    let env = TestEnv::new(seed, &[("shop", 2)]);
-    let process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, process) = healthy_shop(seed, 2).await;
     env.with_model("shop", SimulatedCluster::stop_writing);
     env.advance(SETTLE_TIME).await;
     drop(process);
@@ -75,14 +74,12 @@ async fn recreate_pod(env: &TestEnv, name: &str) {
         let now = uids(env, "pods");
         now.len() == before.len() && now != before && env.is_healthy("shop")
     };
-    env.wait_until("the Pod is recreated", WAIT_TIMEOUT, is_recreated)
-        .await;
+    env.wait_for("the Pod is recreated", is_recreated).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn new_cluster_has_its_own_label_and_signed_server_ids() {
-    let env = TestEnv::new(1, &[("shop", 2)]);
-    let process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, process) = healthy_shop(1, 2).await;
     let ids = |env: &TestEnv| ["shop-0", "shop-1"].map(|pod| server_id(env, pod));
     let before = ids(&env);
     assert_eq!(
@@ -128,10 +125,7 @@ async fn upgrade_after_the_first_object_keeps_the_released_identity() {
     let service = manifests::services(&manifests::validate(&resource).unwrap()).headless;
     env.api.put("v1", "services", json!(service));
     let _process = OperatorProcess::start(&env, "operator-a", 0);
-    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
     assert_eq!(
         ["shop-0", "shop-1"].map(|pod| server_id(&env, pod)),
         RELEASED_IDS
@@ -153,10 +147,7 @@ async fn names_after_adoption(seed: u64, is_kept: fn(&str) -> bool) -> Vec<Strin
     env.api.change("mysqlclusters", "shop", |shop| {
         shop["metadata"]["annotations"][ADOPT_VOLUMES] = json!("uid-of-shop");
     });
-    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
     env.advance(SETTLE_TIME).await;
     application_names(&env)
 }

@@ -45,13 +45,12 @@ fn uid_of_pod(env: &TestEnv, name: &str) -> Value {
 /// A Healthy cluster with a leader that accepts fault injection and a standby operator.
 async fn cluster_allowing_operator_faults(seed: u64) -> (TestEnv, [OperatorProcess; 2]) {
     let env = TestEnv::new(seed, &[("shop", 3), ("mall", 3)]);
-    env.simulation.lock().unwrap().operator_faults = "db/shop".parse().unwrap();
+    env.simulation().operator_faults = "db/shop".parse().unwrap();
     let leader = start_healthy_cluster(&env, "shop", 3).await;
     let standby = OperatorProcess::start(&env, "operator-b", 1);
     let accepts_faults = |env: &TestEnv| reported_faults(env).server.is_some();
-    env.wait_until(
+    env.wait_for(
         "the operator reports that it accepts faults",
-        WAIT_TIMEOUT,
         accepts_faults,
     )
     .await;
@@ -73,13 +72,11 @@ async fn inject_and_recover(env: &TestEnv, fault: OperatorFault) -> Vec<String> 
     let previous = uid_of_pod(env, replica);
     request_fault(env, "uid-of-shop", fault);
     let is_active = |env: &TestEnv| reported_faults(env).active == [FAULT_ID];
-    env.wait_until("the fault is active", WAIT_TIMEOUT, is_active)
-        .await;
+    env.wait_for("the fault is active", is_active).await;
     let before = env.api.writes().len();
     env.api.delete("pods", replica);
     let has_ended = |env: &TestEnv| reported_faults(env).active.is_empty();
-    env.wait_until("the fault ends", WAIT_TIMEOUT, has_ended)
-        .await;
+    env.wait_for("the fault ends", has_ended).await;
     let written: Vec<String> = env
         .api
         .writes()
@@ -105,7 +102,7 @@ async fn inject_and_recover(env: &TestEnv, fault: OperatorFault) -> Vec<String> 
     assert_eq!(env.status("shop")["primary"], primary);
     // The replica returns with the backlog of the whole fault.
     let is_released = |env: &TestEnv| env.status("shop")["disruption"].is_null();
-    env.wait_until("the hold on evictions ends", WAIT_TIMEOUT, is_released)
+    env.wait_for("the hold on evictions ends", is_released)
         .await;
     assert_idle(env).await;
     written
@@ -160,13 +157,11 @@ async fn fault_ends_when_another_cluster_needs_failover() {
     let (env, _operators) = cluster_allowing_operator_faults(46).await;
     env.create_cluster("mall", "uid-of-mall", &json!({"replicas": 3}));
     let is_healthy = |env: &TestEnv| env.is_healthy("mall");
-    env.wait_until("mall is Healthy", WAIT_TIMEOUT, is_healthy)
-        .await;
+    env.wait_for("mall is Healthy", is_healthy).await;
     assert_idle(&env).await;
     request_fault(&env, "uid-of-shop", OperatorFault::FailApi { seconds: 120 });
     let is_active = |env: &TestEnv| reported_faults(env).active == [FAULT_ID];
-    env.wait_until("the fault is active", WAIT_TIMEOUT, is_active)
-        .await;
+    env.wait_for("the fault is active", is_active).await;
     let previous = env.primary("mall").unwrap();
     env.with_model("mall", |model| model.kill_mysqld(previous));
     let is_refused = |env: &TestEnv| {
@@ -193,9 +188,8 @@ async fn ignores_unlisted_cluster_and_deletes_config_map_when_disabled() {
     assert!(reported_faults(&env).active.is_empty());
     drop(operators);
 
-    env.simulation.lock().unwrap().operator_faults = "".parse().unwrap();
+    env.simulation().operator_faults = "".parse().unwrap();
     let _next = OperatorProcess::start(&env, "operator-c", 0);
     let is_deleted = |env: &TestEnv| config_map_data(env).is_null();
-    env.wait_until("the ConfigMap is deleted", WAIT_TIMEOUT, is_deleted)
-        .await;
+    env.wait_for("the ConfigMap is deleted", is_deleted).await;
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, start_healthy_cluster};
+use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, healthy_shop};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 use crate::settings::update_spec;
@@ -30,13 +30,11 @@ fn resource_writes(env: &TestEnv) -> Vec<String> {
 
 #[tokio::test(start_paused = true)]
 async fn paused_cluster_reconciles_only_secrets() {
-    let env = TestEnv::new(65, &[("shop", 2)]);
-    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, _process) = healthy_shop(65, 2).await;
     env.advance(SETTLE_TIME).await;
     update_spec(&env, &json!({"paused": true}));
     let is_paused = |env: &TestEnv| env.status("shop")["situation"] == "Paused";
-    env.wait_until("the cluster is Paused", WAIT_TIMEOUT, is_paused)
-        .await;
+    env.wait_for("the cluster is Paused", is_paused).await;
     let before = resource_writes(&env);
 
     let patch = json!({"spec": {"selector": {manifests::labels::CLUSTER: "another"}}});
@@ -49,7 +47,7 @@ async fn paused_cluster_reconciles_only_secrets() {
     env.api.delete("poddisruptionbudgets", "shop");
     env.api.delete("secrets", "shop-tls-0");
     let is_recreated = |env: &TestEnv| !get(env, "secrets", "shop-tls-0").is_null();
-    env.wait_until("the TLS Secret is recreated", WAIT_TIMEOUT, is_recreated)
+    env.wait_for("the TLS Secret is recreated", is_recreated)
         .await;
     env.advance(WAIT_TIMEOUT).await;
     assert_eq!(resource_writes(&env)[before.len()..], [] as [String; 0]);
@@ -62,12 +60,8 @@ async fn paused_cluster_reconciles_only_secrets() {
 
     update_spec(&env, &json!({"paused": false}));
     let is_reconciled = |env: &TestEnv| selected_cluster(env) == "shop" && pvc_size(env) == "9Gi";
-    env.wait_until(
-        "the Service and PVC match the spec",
-        WAIT_TIMEOUT,
-        is_reconciled,
-    )
-    .await;
+    env.wait_for("the Service and PVC match the spec", is_reconciled)
+        .await;
     assert_idle(&env).await;
 }
 
@@ -84,8 +78,5 @@ async fn cluster_created_paused_is_not_provisioned() {
     assert_eq!(resource_writes(&env), [] as [String; 0]);
     assert_eq!(env.api.all("secrets"), [] as [Value; 0]);
     update_spec(&env, &json!({"paused": false}));
-    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
 }

@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 
-use crate::clusters::WAIT_TIMEOUT;
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 
@@ -40,10 +39,10 @@ fn emit_provisioning_failure(env: &TestEnv, pvc_uid: &Value, message: &str) {
 async fn reports_provisioning_failure_until_pvc_is_bound() {
     let env = TestEnv::new(30, &[("shop", 1)]);
     let instance = "shop-0".to_owned();
-    env.simulation.lock().unwrap().unresponsive.insert(instance);
+    env.simulation().unresponsive.insert(instance);
     let _process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 1}));
-    env.wait_until("the Pod is scheduled", WAIT_TIMEOUT, |env| {
+    env.wait_for("the Pod is scheduled", |env| {
         env.api
             .all("pods")
             .iter()
@@ -57,26 +56,19 @@ async fn reports_provisioning_failure_until_pvc_is_bound() {
     let expected = format!(
         "shop-0 is not running. Cause: PVC {PVC_NAME} without a storage class is not bound: no space left"
     );
-    env.wait_until(
-        "status.why reports the provisioning failure",
-        WAIT_TIMEOUT,
-        |env| status_message_contains(env, &expected),
-    )
+    env.wait_for("status.why reports the provisioning failure", |env| {
+        status_message_contains(env, &expected)
+    })
     .await;
     assert!(status_message_contains(
         &env,
         "Set spec.storage.storageClassName"
     ));
     set_pvc_phase(&env, "Bound");
-    env.wait_until(
-        "status.why no longer reports the unbound PVC",
-        WAIT_TIMEOUT,
-        |env| !status_message_contains(env, "not bound"),
-    )
-    .await;
-    env.simulation.lock().unwrap().unresponsive.clear();
-    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
+    env.wait_for("status.why no longer reports the unbound PVC", |env| {
+        !status_message_contains(env, "not bound")
     })
     .await;
+    env.simulation().unresponsive.clear();
+    env.wait_for_healthy("shop").await;
 }

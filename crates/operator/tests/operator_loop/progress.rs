@@ -2,7 +2,6 @@
 
 use serde_json::json;
 
-use crate::clusters::WAIT_TIMEOUT;
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
 
@@ -12,7 +11,7 @@ async fn a_new_cluster_is_progressing_until_it_is_healthy() {
         let env = TestEnv::new(7, &[("shop", replicas)]);
         let _process = OperatorProcess::start(&env, "operator-a", 0);
         env.create_cluster("shop", "uid-of-shop", &json!({"replicas": replicas}));
-        env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
+        env.wait_for("the cluster is Healthy", |env| {
             let status = env.status("shop");
             let is_creating = env.condition("shop", "Healthy")["status"] == "False";
             let expected = json!(is_creating.then_some("True"));

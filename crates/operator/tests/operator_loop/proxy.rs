@@ -111,7 +111,7 @@ async fn operator_upgrade_keeps_the_pods_until_a_restart() {
     let (env, process) = start_with_proxy().await;
     let before = deployment(&env);
     drop(process);
-    env.simulation.lock().unwrap().operator_image = Some("katazuke:next");
+    env.simulation().operator_image = Some("katazuke:next");
     let _next = OperatorProcess::start(&env, "operator-b", 1);
     env.advance(WAIT_TIMEOUT).await;
     assert_eq!(deployment(&env), before);
@@ -147,10 +147,8 @@ async fn rolling_restart_waits_for_proxies_but_not_forever() {
             warnings(&env),
             ["ProxyUpdatePending", "RestartWaitsForProxy"]
         );
-        env.wait_until("a restart", WAIT_TIMEOUT, |env| {
-            !deleted_instances(env).is_empty()
-        })
-        .await;
+        env.wait_for("a restart", |env| !deleted_instances(env).is_empty())
+            .await;
     }
 }
 
@@ -204,7 +202,7 @@ async fn harmless_objects_reach_every_agent_without_a_restart() {
     for names in [json!(["shop.audit"]), json!([])] {
         change(&env, json!({"proxy": {"harmlessObjects": names}})).await;
         assert_eq!(
-            json!(env.simulation.lock().unwrap().harmless_objects),
+            json!(env.simulation().harmless_objects),
             json!({"shop-0": names, "shop-1": names, "shop-2": names})
         );
         assert_eq!(template(&env), old);
@@ -243,7 +241,7 @@ async fn only_allow_from_needs_permission_for_network_policies() {
     assert_eq!(existing_kinds(&env), ["secrets"]);
 
     update_spec(&env, &json!({"proxy": {}}));
-    env.wait_until("the cluster to be reconciled", WAIT_TIMEOUT, |env| {
+    env.wait_for("the cluster to be reconciled", |env| {
         env.condition("shop", "Reconciled")["reason"] == "AsWanted"
     })
     .await;
@@ -256,7 +254,7 @@ async fn cluster_with_the_name_of_the_proxy_keeps_its_objects() {
     let _process = crate::clusters::start_healthy_cluster(&env, NAME, 1).await;
     let service = env.api.get("services", NAMESPACE, NAME);
     env.create_cluster("shop", "uid", &json!({"replicas": 1, "proxy": {}}));
-    env.wait_until("a name conflict", WAIT_TIMEOUT, |env| {
+    env.wait_for("a name conflict", |env| {
         env.is_healthy("shop") && env.condition("shop", "Reconciled")["reason"] == "NameTaken"
     })
     .await;
@@ -280,7 +278,7 @@ async fn supplied_server_certificate_reaches_the_proxy() {
     let spec = json!({"replicas": 1, "proxy": {}, "tls": {"secretName": "company"}});
     env.create_cluster("shop", "uid", &spec);
     let _process = OperatorProcess::start(&env, "operator-a", 0);
-    env.wait_until("the warning about the name", WAIT_TIMEOUT, |env| {
+    env.wait_for("the warning about the name", |env| {
         warnings(env).contains(&"ProxyNameNotInCertificate".to_owned())
     })
     .await;

@@ -6,9 +6,7 @@ use manifests::labels::{ADOPT_VOLUMES, CLUSTER_UID};
 use serde_json::{Value, json};
 use sim::SimulatedCluster;
 
-use crate::clusters::{
-    SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages, start_healthy_cluster,
-};
+use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages, healthy_shop};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 
@@ -22,8 +20,7 @@ fn annotate(env: &TestEnv, value: &str) {
 
 /// Recreates all objects of a healthy cluster. Its spec gets the additional fields.
 async fn recreate_cluster(seed: u64, spec: &Value) -> (TestEnv, OperatorProcess) {
-    let env = TestEnv::new(seed, &[("shop", 3)]);
-    let process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, process) = healthy_shop(seed, 3).await;
     env.api.change("mysqlclusters", "shop", |shop| {
         shop["spec"]["backup"] = spec["backup"].clone();
     });
@@ -85,8 +82,7 @@ async fn annotation_adopts_recreated_objects() {
         let is_ready = |env: &TestEnv| {
             env.is_healthy("shop") && env.condition("shop", "Ready")["status"] == "True"
         };
-        env.wait_until("the cluster is Ready", WAIT_TIMEOUT, is_ready)
-            .await;
+        env.wait_for("the cluster is Ready", is_ready).await;
         assert_eq!(credentials(&env), before);
         let kinds = [
             "pods",
@@ -123,12 +119,8 @@ async fn annotation_adopts_recreated_archiver() {
         archiver["metadata"]["ownerReferences"][0]["uid"] == NEW_UID
             && !archiver["spec"].to_string().contains("uid-of-shop")
     };
-    env.wait_until(
-        "the archiver Deployment is adopted",
-        WAIT_TIMEOUT,
-        is_adopted,
-    )
-    .await;
+    env.wait_for("the archiver Deployment is adopted", is_adopted)
+        .await;
 }
 
 fn create_rebuilt_pvc(env: &TestEnv) -> Value {
@@ -157,8 +149,7 @@ async fn does_not_bootstrap_when_a_rebuilt_pvc_exists() {
 
 #[tokio::test(start_paused = true)]
 async fn annotation_does_not_affect_a_running_cluster() {
-    let env = TestEnv::new(4, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(4, 1).await;
     let labels = create_rebuilt_pvc(&env);
     for value in ["uid-of-an-older-cluster", "not a UID"] {
         annotate(&env, value);
@@ -177,8 +168,7 @@ async fn annotation_does_not_affect_a_running_cluster() {
 async fn secrets_of_an_earlier_release_get_the_gitops_annotations() {
     const SYNC_OPTIONS: &str = "argocd.argoproj.io/sync-options";
     const COMPARE_OPTIONS: &str = "argocd.argoproj.io/compare-options";
-    let env = TestEnv::new(7, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(7, 1).await;
     env.with_model("shop", SimulatedCluster::stop_writing);
     env.advance(SETTLE_TIME).await;
     let before = (credentials(&env), env.api.all("pods"));

@@ -7,7 +7,7 @@ use katazuke_core::record::Ordinal;
 use manifests::labels::{ORDINAL, ROLE, SWITCHOVER};
 use serde_json::{Value, json};
 
-use crate::clusters::{WAIT_TIMEOUT, assert_idle, start_healthy_cluster};
+use crate::clusters::{assert_idle, healthy_shop};
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 use crate::settings::update_spec;
 
@@ -56,8 +56,7 @@ fn reports(env: &TestEnv, words: &str) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn service_follows_the_primary_while_pod_updates_are_refused() {
-    let env = TestEnv::new(41, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(41, 3).await;
     let selector = primary_service(&env)["spec"]["selector"].clone();
     let first = env.primary("shop").unwrap();
     refuse_writes(&env, &["pods"]);
@@ -66,7 +65,7 @@ async fn service_follows_the_primary_while_pod_updates_are_refused() {
     env.with_model("shop", |model| model.kill_mysqld(first));
     let second = wait_for_route_to_successor(&env, first).await;
     // Only the labels are left to report once the former primary has rejoined.
-    env.wait_until("the status names the cause", WAIT_TIMEOUT, |env| {
+    env.wait_for("the status names the cause", |env| {
         reports(env, "by its ordinal") && reports(env, REFUSAL)
     })
     .await;
@@ -76,7 +75,7 @@ async fn service_follows_the_primary_while_pod_updates_are_refused() {
 
     let template = json!({"primaryService": {"annotations": {"team": "shop"}}});
     update_spec(&env, &template);
-    env.wait_until("the Service is annotated", WAIT_TIMEOUT, |env| {
+    env.wait_for("the Service is annotated", |env| {
         primary_service(env)["metadata"]["annotations"]["team"] == "shop"
     })
     .await;
@@ -95,10 +94,7 @@ async fn service_follows_the_primary_while_pod_updates_are_refused() {
     assert_eq!(Some(wait_for_route_to_successor(&env, second).await), third);
 
     env.api.set_faults(None);
-    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
     assert_eq!(primary_service(&env)["spec"]["selector"], selector);
     assert_idle(&env).await;
     assert_eq!(env.violation(), None);
@@ -106,13 +102,12 @@ async fn service_follows_the_primary_while_pod_updates_are_refused() {
 
 #[tokio::test(start_paused = true)]
 async fn cluster_is_unavailable_while_service_updates_are_refused_too() {
-    let env = TestEnv::new(42, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(42, 3).await;
     let first = env.primary("shop").unwrap();
     refuse_writes(&env, &["pods", "services"]);
 
     env.with_model("shop", |model| model.kill_mysqld(first));
-    env.wait_until("the status names the cause", WAIT_TIMEOUT, |env| {
+    env.wait_for("the status names the cause", |env| {
         reports(env, "does not select its Pod") && reports(env, REFUSAL)
     })
     .await;

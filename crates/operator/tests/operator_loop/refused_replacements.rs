@@ -278,6 +278,5 @@ async fn volume_check_gives_way_to_an_instance() {
     refuse_new(&env, "pods");
     env.api.delete("pods", "shop-2");
     let are_gone = |env: &TestEnv| env.api.all("pods").len() == 2;
-    env.wait_until("the check Pods to go", WAIT_TIMEOUT, are_gone)
-        .await;
+    env.wait_for("the check Pods to go", are_gone).await;
 }

@@ -4,7 +4,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, cluster_event_messages};
+use crate::clusters::{SETTLE_TIME, assert_idle, cluster_event_messages};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
 
@@ -16,10 +16,7 @@ async fn healthy_cluster(seed: u64, retention: &str) -> (TestEnv, OperatorProces
     let process = OperatorProcess::start(&env, "operator-a", 0);
     let spec = json!({"replicas": 3, "rebuild": {"keepArchiveFor": retention}});
     env.create_cluster("shop", "uid-of-shop", &spec);
-    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
     env.advance(SETTLE_TIME).await;
     (env, process)
 }
@@ -40,7 +37,7 @@ fn archive(number: u64, age_seconds: u64) -> wire::RollbackArchive {
 }
 
 fn set_archives(env: &TestEnv, archives: Vec<wire::RollbackArchive>) {
-    let mut simulation = env.simulation.lock().unwrap();
+    let mut simulation = env.simulation();
     simulation.archives.insert("shop-1".to_owned(), archives);
 }
 
@@ -52,7 +49,7 @@ fn archives_in_status(env: &TestEnv) -> Value {
 async fn reports_archive_once_without_further_writes() {
     let (env, process) = healthy_cluster(11, "30d").await;
     set_archives(&env, vec![archive(7, SECONDS_PER_DAY)]);
-    env.wait_until("the status lists the archive", WAIT_TIMEOUT, |env| {
+    env.wait_for("the status lists the archive", |env| {
         archives_in_status(env)["count"] == 1
     })
     .await;
@@ -77,16 +74,10 @@ async fn reports_archive_once_without_further_writes() {
     env.advance(SETTLE_TIME + SETTLE_TIME).await;
     assert_eq!(cluster_event_messages(&env, "TailKept").len(), 1);
     drop(next);
-    env.simulation
-        .lock()
-        .unwrap()
-        .unresponsive
-        .insert("shop-1".to_owned());
+    env.simulation().unresponsive.insert("shop-1".to_owned());
     let _third = OperatorProcess::start(&env, "operator-c", 0);
-    env.wait_until("the cluster is not Healthy", WAIT_TIMEOUT, |env| {
-        !env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for("the cluster is not Healthy", |env| !env.is_healthy("shop"))
+        .await;
     env.advance(SETTLE_TIME).await;
     assert_eq!(archives_in_status(&env), status);
     assert_eq!(
@@ -106,11 +97,9 @@ async fn deletes_expired_archives_and_emits_events() {
             archive(3, SECONDS_PER_DAY),
         ],
     );
-    env.wait_until(
-        "the two expired archives are deleted",
-        WAIT_TIMEOUT,
-        |env| archives_in_status(env)["count"] == 1,
-    )
+    env.wait_for("the two expired archives are deleted", |env| {
+        archives_in_status(env)["count"] == 1
+    })
     .await;
     assert_idle(&env).await;
     assert_eq!(
@@ -131,7 +120,7 @@ async fn deletes_expired_archives_and_emits_events() {
 async fn zero_retention_keeps_archives_forever() {
     let (env, _process) = healthy_cluster(13, "0d").await;
     set_archives(&env, vec![archive(1, 9_000 * SECONDS_PER_DAY)]);
-    env.wait_until("the status lists the archive", WAIT_TIMEOUT, |env| {
+    env.wait_for("the status lists the archive", |env| {
         archives_in_status(env)["count"] == 1
     })
     .await;
@@ -140,11 +129,9 @@ async fn zero_retention_keeps_archives_forever() {
 
     // A user deletes the archive.
     set_archives(&env, Vec::new());
-    env.wait_until(
-        "the status no longer lists the archive",
-        WAIT_TIMEOUT,
-        |env| archives_in_status(env).is_null(),
-    )
+    env.wait_for("the status no longer lists the archive", |env| {
+        archives_in_status(env).is_null()
+    })
     .await;
     env.advance(SETTLE_TIME).await;
     let messages = cluster_event_messages(&env, "TailDropped");

@@ -5,9 +5,7 @@ use std::time::Duration;
 use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 
-use crate::clusters::{
-    SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages, start_healthy_cluster,
-};
+use crate::clusters::{SETTLE_TIME, assert_idle, event_messages, healthy_shop};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 use fake_api::store::ObjectKey;
@@ -68,9 +66,8 @@ async fn restart(env: &TestEnv, pod: &str) {
         let uid = get(env, "pods", pod)["metadata"]["uid"].clone();
         !uid.is_null() && uid != previous && env.is_healthy("shop")
     };
-    env.wait_until(
+    env.wait_for(
         &format!("{pod} is recreated and its agent is connected"),
-        WAIT_TIMEOUT,
         is_recreated,
     )
     .await;
@@ -78,8 +75,7 @@ async fn restart(env: &TestEnv, pod: &str) {
 
 #[tokio::test(start_paused = true)]
 async fn restores_owner_references_and_reconnects_to_agents() {
-    let env = TestEnv::new(40, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(40, 3).await;
     for name in ["shop-ca", "shop-app"] {
         patch(&env, name, remove_owner);
     }
@@ -97,19 +93,16 @@ async fn restores_owner_references_and_reconnects_to_agents() {
     }
     let words = ["Secret shop-ca", ".metadata.ownerReferences"];
     let is_reported = |env: &TestEnv| has_event(env, "FieldPutBack", &words);
-    env.wait_until("a FieldPutBack Event", WAIT_TIMEOUT, is_reported)
-        .await;
+    env.wait_for("a FieldPutBack Event", is_reported).await;
     assert_idle(&env).await;
     env.api.delete("mysqlclusters", "shop");
     let are_deleted = |env: &TestEnv| env.api.all("secrets").is_empty();
-    env.wait_until("all Secrets are deleted", WAIT_TIMEOUT, are_deleted)
-        .await;
+    env.wait_for("all Secrets are deleted", are_deleted).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn reconnects_to_agents_when_ca_has_another_owner() {
-    let env = TestEnv::new(41, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(41, 3).await;
     env.create_cluster("other", "uid-of-other", &json!({"paused": true}));
     patch(&env, "shop-ca", |secret| {
         secret["metadata"]["ownerReferences"][0]["uid"] = json!("uid-of-other");
@@ -162,8 +155,7 @@ fn create_adopting_cluster(env: &TestEnv) {
 
 #[tokio::test(start_paused = true)]
 async fn keeps_orphaned_pod_with_terminating_pvc() {
-    let env = TestEnv::new(45, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(45, 3).await;
     env.advance(SETTLE_TIME).await;
     delete_with_orphan_policy(&env).await;
     env.api.delete("persistentvolumeclaims", "data-shop-1-0");
@@ -171,8 +163,7 @@ async fn keeps_orphaned_pod_with_terminating_pvc() {
     create_adopting_cluster(&env);
     let is_reported =
         |env: &TestEnv| env.condition("shop", "Reconciled")["reason"] == "ClaimDeleted";
-    env.wait_until("reason ClaimDeleted", WAIT_TIMEOUT, is_reported)
-        .await;
+    env.wait_for("reason ClaimDeleted", is_reported).await;
     let message = env.condition("shop", "Reconciled")["message"].to_string();
     assert!(
         message.contains("its PVC data-shop-1-0 is terminating"),
@@ -184,16 +175,12 @@ async fn keeps_orphaned_pod_with_terminating_pvc() {
 
 #[tokio::test(start_paused = true)]
 async fn adopting_cluster_takes_over_orphaned_objects() {
-    let env = TestEnv::new(42, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(42, 3).await;
     env.advance(SETTLE_TIME).await;
     let password = get(&env, "secrets", "shop-app")["data"]["password"].clone();
     delete_with_orphan_policy(&env).await;
     create_adopting_cluster(&env);
-    env.wait_until("the adopting cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
     for (plural, name) in [
         ("secrets", "shop-ca"),
         ("secrets", "shop-app"),
@@ -209,8 +196,7 @@ async fn adopting_cluster_takes_over_orphaned_objects() {
 
 #[tokio::test(start_paused = true)]
 async fn restores_emptied_certificate_and_names_field_manager() {
-    let env = TestEnv::new(43, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(43, 1).await;
     env.advance(SETTLE_TIME).await;
     let has_all_keys = |name: &'static str| {
         move |env: &TestEnv| {
@@ -233,7 +219,7 @@ async fn restores_emptied_certificate_and_names_field_manager() {
         ("FieldPutBack", ["shop-ca", ".data.tls.key"]),
     ] {
         let is_reported = |env: &TestEnv| has_event(env, reason, &words);
-        env.wait_until(reason, WAIT_TIMEOUT, is_reported).await;
+        env.wait_for(reason, is_reported).await;
     }
     assert_idle(&env).await;
     assert_eq!(env.condition("shop", "FieldConflict")["status"], "False");
@@ -251,8 +237,7 @@ async fn restores_emptied_certificate_and_names_field_manager() {
 
 #[tokio::test(start_paused = true)]
 async fn restores_application_secret_or_reports_missing_keys() {
-    let env = TestEnv::new(44, &[("shop", 1)]);
-    let process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, process) = healthy_shop(44, 1).await;
     let data = |env: &TestEnv| get(env, "secrets", "shop-app")["data"].clone();
     let before = data(&env);
     let remove_data = |env: &TestEnv| {
@@ -278,9 +263,8 @@ async fn restores_application_secret_or_reports_missing_keys() {
         let message = message.as_str().unwrap_or_default();
         message.contains("Secret shop-app is missing keys (user, password, database)")
     };
-    env.wait_until(
+    env.wait_for(
         "condition Reconciled names the missing keys",
-        WAIT_TIMEOUT,
         names_missing_keys,
     )
     .await;
@@ -292,8 +276,7 @@ async fn restores_application_secret_or_reports_missing_keys() {
 
 #[tokio::test(start_paused = true)]
 async fn replaced_ca_emits_event() {
-    let env = TestEnv::new(47, &[("shop", 1)]);
-    let process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, process) = healthy_shop(47, 1).await;
     env.advance(SETTLE_TIME).await;
     // Stop the operator so that no process has a cached copy of the CA.
     drop(process);
@@ -303,6 +286,6 @@ async fn replaced_ca_emits_event() {
     let _next = OperatorProcess::start(&env, "operator-b", 0);
     let words = ["Secret shop-app", "must reload it"];
     let is_reported = |env: &TestEnv| has_event(env, "CertificateRenewed", &words);
-    env.wait_until("a CertificateRenewed Event", WAIT_TIMEOUT, is_reported)
+    env.wait_for("a CertificateRenewed Event", is_reported)
         .await;
 }

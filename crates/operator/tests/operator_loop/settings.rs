@@ -6,8 +6,8 @@ use fake_api::fault::Fault;
 use serde_json::{Value, json};
 
 use crate::clusters::{
-    IDLE_PERIOD, SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages, start_healthy_cluster,
-    uids,
+    IDLE_PERIOD, SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages, healthy_shop,
+    start_healthy_cluster, uids,
 };
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
@@ -32,8 +32,7 @@ fn is_config_rejected(env: &TestEnv) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn only_valid_config_triggers_rollout() {
-    let env = TestEnv::new(50, &[("shop", 2)]);
-    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, _process) = healthy_shop(50, 2).await;
     env.advance(SETTLE_TIME).await;
     let pods = uids(&env, "pods");
     let resources = json!({"limits": {"memory": "3Gi"}});
@@ -41,12 +40,8 @@ async fn only_valid_config_triggers_rollout() {
         &env,
         &json!({"config": {"max_conections": "50"}, "resources": resources}),
     );
-    env.wait_until(
-        "the misspelled variable is reported",
-        WAIT_TIMEOUT,
-        is_config_rejected,
-    )
-    .await;
+    env.wait_for("the misspelled variable is reported", is_config_rejected)
+        .await;
     assert_idle(&env).await;
     assert_eq!(uids(&env, "pods"), pods);
 
@@ -62,15 +57,14 @@ async fn only_valid_config_triggers_rollout() {
 
 #[tokio::test(start_paused = true)]
 async fn redo_log_encryption_is_refused_before_any_restart() {
-    let env = TestEnv::new(59, &[("shop", 2)]);
-    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, _process) = healthy_shop(59, 2).await;
     env.advance(SETTLE_TIME).await;
     let pods = uids(&env, "pods");
     update_spec(
         &env,
         &json!({"config": {"innodb_redo_log_encrypt": "ON"}, "components": ["keyring_file"]}),
     );
-    env.wait_until("the spec is refused", WAIT_TIMEOUT, |env| {
+    env.wait_for("the spec is refused", |env| {
         let reconciled = env.condition("shop", "Reconciled");
         let message = reconciled["message"].to_string();
         reconciled["reason"] == "SpecRefused" && message.contains("encrypted volumes")
@@ -84,15 +78,10 @@ async fn redo_log_encryption_is_refused_before_any_restart() {
 /// No mysqld can validate the config while the cluster is offline, so the earlier rejection stands.
 #[tokio::test(start_paused = true)]
 async fn config_stays_rejected_while_offline() {
-    let env = TestEnv::new(51, &[("shop", 2)]);
-    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, _process) = healthy_shop(51, 2).await;
     configure(&env, &json!({"max_conections": "50"}));
-    env.wait_until(
-        "the misspelled variable is reported",
-        WAIT_TIMEOUT,
-        is_config_rejected,
-    )
-    .await;
+    env.wait_for("the misspelled variable is reported", is_config_rejected)
+        .await;
     for offline in [true, false] {
         env.api.change("mysqlclusters", "shop", |shop| {
             shop["spec"]["offline"] = json!(offline);
@@ -104,12 +93,8 @@ async fn config_stays_rejected_while_offline() {
                 env.is_healthy("shop")
             }
         };
-        env.wait_until(
-            "the cluster follows spec.offline",
-            WAIT_TIMEOUT,
-            is_in_state,
-        )
-        .await;
+        env.wait_for("the cluster follows spec.offline", is_in_state)
+            .await;
         env.advance(SETTLE_TIME).await;
         let map = env.api.get("configmaps", NAMESPACE, "shop-config");
         let data = map.unwrap()["data"].to_string();
@@ -124,22 +109,17 @@ const AGENT_OUTAGE_DURATION: Duration = Duration::from_secs(7);
 /// The new leader has no agent connections yet and does not know the earlier validation result.
 #[tokio::test(start_paused = true)]
 async fn config_stays_rejected_after_leader_change() {
-    let env = TestEnv::new(52, &[("shop", 2)]);
-    let process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, process) = healthy_shop(52, 2).await;
     configure(&env, &json!({"max_conections": "50"}));
-    env.wait_until(
-        "the misspelled variable is reported",
-        WAIT_TIMEOUT,
-        is_config_rejected,
-    )
-    .await;
+    env.wait_for("the misspelled variable is reported", is_config_rejected)
+        .await;
     let pods = uids(&env, "pods");
     drop(process);
     let all = ["shop-0", "shop-1"].map(str::to_owned);
-    env.simulation.lock().unwrap().unresponsive.extend(all);
+    env.simulation().unresponsive.extend(all);
     let _next = OperatorProcess::start(&env, "operator-b", 1);
     env.advance(AGENT_OUTAGE_DURATION).await;
-    env.simulation.lock().unwrap().unresponsive.clear();
+    env.simulation().unresponsive.clear();
     env.advance(WAIT_TIMEOUT).await;
     assert_eq!(uids(&env, "pods"), pods);
     assert!(env.is_healthy("shop") && is_config_rejected(&env));
@@ -174,19 +154,11 @@ async fn validates_config_when_admission_rewrites_images() {
         let map = env.api.get("configmaps", NAMESPACE, "shop-config");
         map.unwrap()["data"].to_string().contains("back_log")
     };
-    env.wait_until(
-        "the ConfigMap has the valid config",
-        WAIT_TIMEOUT,
-        is_accepted,
-    )
-    .await;
+    env.wait_for("the ConfigMap has the valid config", is_accepted)
+        .await;
     configure(&env, &json!({"max_conections": "50"}));
-    env.wait_until(
-        "the misspelled variable is reported",
-        WAIT_TIMEOUT,
-        is_config_rejected,
-    )
-    .await;
+    env.wait_for("the misspelled variable is reported", is_config_rejected)
+        .await;
     env.advance(WAIT_TIMEOUT).await;
     assert!(env.is_healthy("shop") && is_config_rejected(&env) && is_accepted(&env));
     configure(&env, &json!({"back_log": "50"}));
@@ -202,15 +174,12 @@ async fn validates_config_when_admission_rewrites_images() {
 
 #[tokio::test(start_paused = true)]
 async fn unvalidated_config_emits_event() {
-    let env = TestEnv::new(54, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(54, 1).await;
     env.api.change("mysqlclusters", "shop", |shop| {
         shop["spec"]["offline"] = json!(true);
     });
-    env.wait_until("all Pods are deleted", WAIT_TIMEOUT, |env| {
-        uids(env, "pods").is_empty()
-    })
-    .await;
+    env.wait_for("all Pods are deleted", |env| uids(env, "pods").is_empty())
+        .await;
     configure(&env, &json!({"back_log": "50"}));
     env.advance(WAIT_TIMEOUT).await;
     assert_eq!(event_messages(&env, "SettingsNotTried").len(), 1);
@@ -219,17 +188,15 @@ async fn unvalidated_config_emits_event() {
 /// A Pod recreated before the ConfigMap update would read the old config but count as up to date.
 #[tokio::test(start_paused = true)]
 async fn rollout_waits_for_config_map_update() {
-    let env = TestEnv::new(55, &[("shop", 2)]);
-    let process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, process) = healthy_shop(55, 2).await;
     env.advance(SETTLE_TIME).await;
     let pods = uids(&env, "pods");
     env.api.set_faults(Some(Box::new(|call| {
         (call.is_write() && call.name == "shop-config").then_some(Fault::Reject(403))
     })));
     configure(&env, &json!({"back_log": "50"}));
-    env.wait_until(
+    env.wait_for(
         "status.why reports the pending ConfigMap update",
-        WAIT_TIMEOUT,
         is_config_pending,
     )
     .await;
@@ -264,8 +231,7 @@ fn is_config_pending(env: &TestEnv) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn config_map_conflict_blocks_rollout_across_leaders() {
-    let env = TestEnv::new(56, &[("shop", 2)]);
-    let process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, process) = healthy_shop(56, 2).await;
     env.advance(SETTLE_TIME).await;
     let pods = uids(&env, "pods");
     // Another field manager edits my.cnf. While the spec is unchanged, the config is not pending.
@@ -280,9 +246,8 @@ async fn config_map_conflict_blocks_rollout_across_leaders() {
     env.advance(WAIT_TIMEOUT).await;
     assert!(!is_config_pending(&env));
     configure(&env, &json!({"back_log": "50"}));
-    env.wait_until(
+    env.wait_for(
         "status.why reports the pending ConfigMap update",
-        WAIT_TIMEOUT,
         is_config_pending,
     )
     .await;
@@ -305,7 +270,7 @@ pub(crate) fn my_cnf(env: &TestEnv) -> String {
 }
 
 pub(crate) async fn wait_for_unreconciled(env: &TestEnv, words: &[&str]) {
-    env.wait_until(&words.join(", "), WAIT_TIMEOUT, |env| {
+    env.wait_for(&words.join(", "), |env| {
         let condition = env.condition("shop", "Reconciled");
         let message = condition["message"].to_string();
         condition["status"] == "False" && words.iter().all(|word| message.contains(word))
@@ -315,8 +280,7 @@ pub(crate) async fn wait_for_unreconciled(env: &TestEnv, words: &[&str]) {
 
 #[tokio::test(start_paused = true)]
 async fn dynamic_variable_replaces_only_pods_with_an_old_agent() {
-    let env = TestEnv::new(57, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(57, 3).await;
     env.api.change("pods", "shop-2", |pod| {
         let annotations = pod["metadata"]["annotations"].as_object_mut().unwrap();
         annotations.remove(manifests::RESTART_HASH).unwrap();
@@ -360,7 +324,7 @@ async fn follows_option_file_and_replaces_the_primary_without_it() {
     };
     for line in ["max_connections = 50", "max_connections = 60"] {
         write(line);
-        env.wait_until(line, WAIT_TIMEOUT, |env| {
+        env.wait_for(line, |env| {
             env.is_healthy("shop") && my_cnf(env).contains(line)
         })
         .await;
@@ -380,7 +344,7 @@ async fn follows_option_file_and_replaces_the_primary_without_it() {
     assert_eq!(env.deleted(), [] as [String; 0]);
     let primary = env.primary("shop").unwrap();
     env.api.delete("pods", &format!("shop-{primary}"));
-    env.wait_until("a new primary", WAIT_TIMEOUT, |env| {
+    env.wait_for("a new primary", |env| {
         env.is_healthy("shop") && env.primary("shop") != Some(primary)
     })
     .await;
@@ -397,8 +361,7 @@ async fn reports_low_memory_limit_and_oom_kill() {
         "config": {"innodb_buffer_pool_size": "1G"},
     });
     env.create_cluster("shop", "uid", &spec);
-    env.wait_until("Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_for_healthy("shop").await;
     for (hours_ago, expected) in [
         (0, json!(["MemoryLimitTooLow", "OOMKilled"])),
         (25, json!(["MemoryLimitTooLow"])),
@@ -426,8 +389,7 @@ async fn immutable_settings_cannot_be_changed_or_removed() {
     let _process = OperatorProcess::start(&env, "operator-a", 0);
     let spec = json!({"replicas": 1, "config": {"lower-case-table-names": "1"}});
     env.create_cluster("shop", "uid", &spec);
-    env.wait_until("Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_for_healthy("shop").await;
     update_spec(
         &env,
         &json!({"image": "mysql:9.7.9", "config": {"innodb_page_size": "8k"}}),
@@ -438,7 +400,7 @@ async fn immutable_settings_cannot_be_changed_or_removed() {
         &env,
         &json!({"lower_case_table_names": "1", "innodb_page_size": "16k"}),
     );
-    env.wait_until("equal values are accepted", WAIT_TIMEOUT, |env| {
+    env.wait_for("equal values are accepted", |env| {
         my_cnf(env).contains("innodb_page_size")
     })
     .await;

@@ -5,7 +5,6 @@ use std::time::Duration;
 use fake_api::fault::Lag;
 use serde_json::json;
 
-use crate::clusters::WAIT_TIMEOUT;
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
 
@@ -19,8 +18,7 @@ async fn wait_until_healthy(env: &TestEnv) {
     let is_ready = |env: &TestEnv| {
         env.is_healthy("shop") && env.condition("shop", "Ready")["status"] == "True"
     };
-    env.wait_until("shop is Ready", WAIT_TIMEOUT, is_ready)
-        .await;
+    env.wait_for("shop is Ready", is_ready).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -46,15 +44,12 @@ async fn former_shard_does_not_act_on_relabeled_cluster_despite_stale_cache() {
     let primary = env.primary("shop").unwrap();
     env.with_model("shop", |model| model.kill_mysqld(primary));
     let has_failed_over = |env: &TestEnv| env.primary("shop") != Some(primary);
-    env.wait_until("failover", WAIT_TIMEOUT, has_failed_over)
-        .await;
+    env.wait_for("failover", has_failed_over).await;
     assert_eq!(connected(), [3, 3], "the default shard's cache is stale");
     wait_until_healthy(&env).await;
-    env.wait_until(
-        "only the new shard is connected to the agents",
-        WAIT_TIMEOUT,
-        |_| connected() == [0, 3],
-    )
+    env.wait_for("only the new shard is connected to the agents", |_| {
+        connected() == [0, 3]
+    })
     .await;
 
     let mut calls = default.crash_injector.calls().split_off(calls_before);

@@ -8,14 +8,13 @@ use katazuke_core::record::Ordinal;
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, start_healthy_cluster};
+use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, healthy_shop};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{GROUP, NAMESPACE, TestEnv};
 
 /// A Healthy cluster with a leading and a standby operator, and its primary.
 async fn healthy_cluster(seed: u64) -> (TestEnv, [OperatorProcess; 2], Ordinal) {
-    let env = TestEnv::new(seed, &[("shop", 3)]);
-    let leader = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, leader) = healthy_shop(seed, 3).await;
     let standby = OperatorProcess::start(&env, "operator-b", 1);
     env.advance(SETTLE_TIME).await;
     let primary = env.primary("shop").unwrap();
@@ -46,11 +45,10 @@ async fn wait_for_writes(env: &TestEnv, old: Ordinal) -> Duration {
             && env.with_model("shop", |model| model.is_writable(ordinal))
     };
     let has_successor = |_: &TestEnv| (0..3).map(Ordinal).any(|it| it != old && is_routed(it));
-    env.wait_until("a new primary", WAIT_TIMEOUT, has_successor)
-        .await;
+    env.wait_for("a new primary", has_successor).await;
     let acknowledged = |env: &TestEnv| env.with_model("shop", |model| model.acknowledged());
     let before = acknowledged(env);
-    env.wait_until("a write", WAIT_TIMEOUT, |env| acknowledged(env) > before)
+    env.wait_for("a write", |env| acknowledged(env) > before)
         .await;
     started_at.elapsed()
 }
@@ -103,11 +101,11 @@ async fn slow_change_of_primary_reports_its_outage() {
         env.advance(Duration::from_secs(30)).await;
         fault(&env, primary);
         let is_recorded = |env: &TestEnv| env.status("shop")["ha"]["transition"]["step"] == step;
-        env.wait_until(step, WAIT_TIMEOUT, is_recorded).await;
+        env.wait_for(step, is_recorded).await;
         let statuses =
             || ["Available", "Ready"].map(|it| env.condition("shop", it)["status"].clone());
         assert_eq!(statuses(), ["False"; 2], "{step}");
-        env.wait_until("a recovery", WAIT_TIMEOUT, |_| statuses() == ["True"; 2])
+        env.wait_for("a recovery", |_| statuses() == ["True"; 2])
             .await;
     }
 }
@@ -145,7 +143,7 @@ async fn slow_pod_deletion_is_cancelled_when_no_longer_planned() {
     env.api.change("mysqlclusters", "shop", |shop| {
         shop["spec"]["podTemplate"] = json!({"env": [{"name": "A", "value": "b"}]});
     });
-    env.wait_until("a rollout", WAIT_TIMEOUT, |_| deletions.try_recv().is_ok())
+    env.wait_for("a rollout", |_| deletions.try_recv().is_ok())
         .await;
     env.api.change("mysqlclusters", "shop", |shop| {
         shop["spec"]["paused"] = json!(true);
@@ -170,8 +168,7 @@ async fn replace_replica_pod(env: &TestEnv, primary: Ordinal) {
     let before = uid(env);
     env.api.delete("pods", &name);
     let is_recreated = |env: &TestEnv| uid(env).is_some() && uid(env) != before;
-    env.wait_until("a new Pod", WAIT_TIMEOUT, is_recreated)
-        .await;
+    env.wait_for("a new Pod", is_recreated).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -198,7 +195,7 @@ async fn identity_label_is_restored_while_pod_writes_are_slow() {
             let pod = env.api.get("pods", NAMESPACE, "shop-0").unwrap();
             pod["metadata"]["labels"][LABEL] != "other"
         };
-        env.wait_until("the label", WAIT_TIMEOUT, is_restored).await;
+        env.wait_for("the label", is_restored).await;
         env.advance(Duration::from_mins(1)).await;
         assert_eq!(env.deleted(), [""; 0]);
         assert_idle(&env).await;
@@ -230,8 +227,7 @@ async fn webhook_that_hangs_for_one_namespace_does_not_delay_another() {
             let events = env.api.all("events");
             env.is_healthy("shop") && events.iter().any(|it| it["reason"] == "InstanceCreated")
         };
-        env.wait_until("Healthy, with Events", WAIT_TIMEOUT, is_done)
-            .await;
+        env.wait_for("Healthy, with Events", is_done).await;
         durations.push(started_at.elapsed());
     }
     println!("alone and beside the other namespace: {durations:?}");

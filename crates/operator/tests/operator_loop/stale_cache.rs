@@ -8,9 +8,8 @@ use serde_json::json;
 
 use crate::clusters::uids;
 use crate::fake::operator_process::OperatorProcess;
-use crate::fake::test_env::{NAMESPACE, TestEnv};
+use crate::fake::test_env::{NAMESPACE, TestEnv, WAIT_TIMEOUT};
 
-const WAIT_TIMEOUT: Duration = Duration::from_mins(2);
 const API_LAG: Duration = Duration::from_secs(30);
 
 /// Creates a cluster, deletes it under the given deletion policy, and recreates it with the same
@@ -20,14 +19,11 @@ async fn recreated_cluster(seed: u64, policy: &str) -> TestEnv {
     let process = OperatorProcess::start(&env, "operator-a", 0);
     let spec = json!({"replicas": 1, "deletion": {"policy": policy}});
     env.create_cluster("shop", "uid-of-the-first", &spec);
-    env.wait_until("the first cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
     env.advance(Duration::from_secs(10)).await;
     env.delete_foreground("shop");
     let is_deleted = |env: &TestEnv| env.api.get("mysqlclusters", NAMESPACE, "shop").is_none();
-    env.wait_until("the first cluster is deleted", WAIT_TIMEOUT, is_deleted)
+    env.wait_for("the first cluster is deleted", is_deleted)
         .await;
     drop(process);
     let spec = json!({"replicas": 1, "deletion": {"policy": "Retain"}});
@@ -52,12 +48,8 @@ async fn stale_deletion_does_not_affect_recreated_cluster() {
         let before = env.deleted();
         let _lagging = OperatorProcess::start(&env, "operator-b", 1);
         let is_status_behind = |env: &TestEnv| env.status("shop")["situation"] == "StatusBehind";
-        env.wait_until(
-            "the situation is StatusBehind",
-            WAIT_TIMEOUT,
-            is_status_behind,
-        )
-        .await;
+        env.wait_for("the situation is StatusBehind", is_status_behind)
+            .await;
         env.advance(API_LAG).await;
         assert_eq!(uids(&env, "persistentvolumeclaims"), pvcs);
         assert!(env.with_model("shop", |model| {
@@ -80,10 +72,7 @@ async fn provisions_recreated_cluster_despite_stale_lists() {
     );
     let before = env.deleted();
     let _lagging = OperatorProcess::start(&env, "operator-b", 1);
-    env.wait_until("the second cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
     assert_eq!(env.deleted()[before.len()..], [] as [String; 0]);
     assert_eq!(env.cluster("shop")["metadata"]["uid"], "uid-of-the-second");
 }
@@ -93,10 +82,7 @@ async fn rollout_deletes_each_pod_once_despite_stale_cache() {
     let env = TestEnv::new(5, &[("shop", 3)]);
     let _process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 3}));
-    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
     env.api.set_lag(
         0,
         Lag {
@@ -128,10 +114,7 @@ async fn leader_with_stale_cache_does_not_repeat_writes() {
     let env = TestEnv::new(5, &[("shop", 3)]);
     let process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 3}));
-    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
     env.advance(API_LAG * 4).await;
     let primary = env.status("shop")["primary"].clone();
     let to = if primary == "shop-1" { 2 } else { 1 };
@@ -139,7 +122,7 @@ async fn leader_with_stale_cache_does_not_repeat_writes() {
         shop["metadata"]["annotations"]["mysql.katazuke.dev/switchover"] =
             json!(format!("monday to={to}"));
     });
-    env.wait_until("the switchover completes", WAIT_TIMEOUT, |env| {
+    env.wait_for("the switchover completes", |env| {
         env.status("shop")["primary"] == format!("shop-{to}") && env.is_healthy("shop")
     })
     .await;

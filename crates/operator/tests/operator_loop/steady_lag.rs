@@ -6,8 +6,8 @@ use katazuke_core::Ordinal;
 use serde_json::json;
 use wire::MysqldState;
 
-use crate::clusters::{SETTLE_TIME, start_healthy_cluster};
-use crate::fake::test_env::{NAMESPACE, TestEnv};
+use crate::clusters::{SETTLE_TIME, healthy_shop};
+use crate::fake::test_env::NAMESPACE;
 use crate::images::deleted_instances;
 use crate::settings::update_spec;
 
@@ -16,9 +16,8 @@ const TIMEOUT: Duration = Duration::from_mins(5);
 
 #[tokio::test(start_paused = true)]
 async fn replicas_restart_and_the_suggested_command_moves_the_primary() {
-    let env = TestEnv::new(1, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
-    env.simulation.lock().unwrap().adjust_state = Some(|state| {
+    let (env, _process) = healthy_shop(1, 3).await;
+    env.simulation().adjust_state = Some(|state| {
         if let MysqldState::Running { server } = &mut state.mysqld
             && let Some(replication) = &mut server.replication
         {

@@ -3,9 +3,7 @@
 
 use serde_json::json;
 
-use crate::clusters::{
-    SETTLE_TIME, assert_idle, cluster_event_messages, start_healthy_cluster, uids,
-};
+use crate::clusters::{SETTLE_TIME, assert_idle, cluster_event_messages, healthy_shop, uids};
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 use crate::settings::update_spec;
 
@@ -22,8 +20,7 @@ fn delete_pvc(env: &TestEnv, ordinal: u32) {
 
 #[tokio::test(start_paused = true)]
 async fn single_instance_with_terminating_pvc_is_not_restarted() {
-    let env = TestEnv::new(31, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(31, 1).await;
     env.advance(SETTLE_TIME).await;
     let pods = uids(&env, "pods");
     delete_pvc(&env, 0);
@@ -45,8 +42,7 @@ async fn single_instance_with_terminating_pvc_is_not_restarted() {
 
 #[tokio::test(start_paused = true)]
 async fn cluster_with_all_pvcs_terminating_stays_online() {
-    let env = TestEnv::new(32, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(32, 3).await;
     env.advance(SETTLE_TIME).await;
     let pods = uids(&env, "pods");
     (0..3).for_each(|ordinal| delete_pvc(&env, ordinal));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::backups::enable_backups;
-use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages};
+use crate::clusters::{SETTLE_TIME, assert_idle, event_messages};
 use crate::fake::images::{UpgradeAnswer, image};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
@@ -17,7 +17,7 @@ use crate::settings::{update_spec, wait_for_unreconciled};
 const RECHECK_TIME: Duration = Duration::from_secs(70);
 
 fn set_answer(env: &TestEnv, instances: &[u32], answer: Option<UpgradeAnswer>) {
-    let answers = &mut env.simulation.lock().unwrap().upgrade_answers;
+    let answers = &mut env.simulation().upgrade_answers;
     for name in instances.iter().map(|ordinal| format!("shop-{ordinal}")) {
         answers.remove(&name);
         answers.extend(answer.map(|answer| (name, answer)));
@@ -113,7 +113,7 @@ async fn stopped_cluster_is_checked_with_the_old_image_first() {
     let (env, _process) = start("mysql:8.4", 3).await;
     set_answer(&env, &[0, 1, 2], Some(UpgradeAnswer::Problem));
     update_spec(&env, &json!({"offline": true}));
-    env.wait_until("all instance Pods are deleted", WAIT_TIMEOUT, |env| {
+    env.wait_for("all instance Pods are deleted", |env| {
         instance_pods(env).is_empty()
     })
     .await;
@@ -128,7 +128,7 @@ async fn stopped_cluster_is_checked_with_the_old_image_first() {
 async fn started_upgrade_is_not_held() {
     let (env, process) = start("mysql:8.4", 3).await;
     update_spec(&env, &json!({"image": "mysql:9.7"}));
-    env.wait_until("the first new Pod", WAIT_TIMEOUT, |env| {
+    env.wait_for("the first new Pod", |env| {
         let mut pods = instance_pods(env).into_iter();
         pods.any(|pod| image(&pod) == "mysql:9.7")
     })

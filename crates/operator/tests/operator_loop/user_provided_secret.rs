@@ -3,7 +3,7 @@
 use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 
-use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, start_healthy_cluster};
+use crate::clusters::{SETTLE_TIME, assert_idle, healthy_shop, start_healthy_cluster};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 use crate::images::deleted_instances;
@@ -42,7 +42,7 @@ async fn uses_existing_secret_without_taking_ownership() {
     let before = secret(&env);
     let _process = start_healthy_cluster(&env, "shop", 1).await;
     let is_reconciled = |env: &TestEnv| env.condition("shop", "Reconciled")["status"] == "True";
-    env.wait_until("condition Reconciled is True", WAIT_TIMEOUT, is_reconciled)
+    env.wait_for("condition Reconciled is True", is_reconciled)
         .await;
     assert_idle(&env).await;
     let mut after = secret(&env);
@@ -76,7 +76,7 @@ async fn never_writes_secret_owned_by_another_controller() {
     let before = secret(&env);
     let _process = start_healthy_cluster(&env, "shop", 1).await;
     let is_reconciled = |env: &TestEnv| env.condition("shop", "Reconciled")["status"] == "True";
-    env.wait_until("condition Reconciled is True", WAIT_TIMEOUT, is_reconciled)
+    env.wait_for("condition Reconciled is True", is_reconciled)
         .await;
     assert_idle(&env).await;
     assert_eq!(secret(&env), before);
@@ -104,7 +104,7 @@ async fn reports_invalid_secret_with_fix() {
         env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 1}));
         let message = |env: &TestEnv| env.condition("shop", "Reconciled")["message"].to_string();
         let is_reported = |env: &TestEnv| message(env).contains(expected);
-        env.wait_until(expected, WAIT_TIMEOUT, is_reported).await;
+        env.wait_for(expected, is_reported).await;
         assert!(
             !message(&env).contains("delete secret"),
             "{}",
@@ -115,10 +115,8 @@ async fn reports_invalid_secret_with_fix() {
 
 async fn wait_for_reconciled(env: &TestEnv, reason: &str) -> String {
     let condition = |env: &TestEnv| env.condition("shop", "Reconciled");
-    env.wait_until(reason, WAIT_TIMEOUT, |env| {
-        condition(env)["reason"] == reason
-    })
-    .await;
+    env.wait_for(reason, |env| condition(env)["reason"] == reason)
+        .await;
     condition(env)["message"].to_string()
 }
 
@@ -138,10 +136,7 @@ async fn new_cluster_waits_for_the_named_secret() {
         assert!(why.contains(&expected), "{why}");
 
         create_named_secret(&env, name, &VALID_CREDENTIALS, &Value::Null);
-        env.wait_until("a healthy cluster", WAIT_TIMEOUT, |env| {
-            env.is_healthy("shop")
-        })
-        .await;
+        env.wait_for_healthy("shop").await;
         for (key, value) in VALID_CREDENTIALS {
             assert_eq!(secret_text(&env, "shop-app", key), value);
         }
@@ -160,8 +155,7 @@ async fn new_cluster_waits_for_the_named_secret() {
 
 #[tokio::test(start_paused = true)]
 async fn running_cluster_changes_to_a_named_secret_without_a_restart() {
-    let env = TestEnv::new(75, &[("shop", 2)]);
-    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, _process) = healthy_shop(75, 2).await;
     let generated = secret(&env)["data"].clone();
     update_spec(&env, &json!({"appAccount": {"secretName": "shop-app"}}));
     let message = wait_for_reconciled(&env, "SecretUnusable").await;

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::clusters::{WAIT_TIMEOUT, assert_idle, start_healthy_cluster};
+use crate::clusters::{assert_idle, healthy_shop, start_healthy_cluster};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
 
@@ -14,12 +14,11 @@ fn versions(env: &TestEnv, ordinal: usize) -> Value {
 
 #[tokio::test(start_paused = true)]
 async fn versions_follow_the_agent_and_stay_while_it_is_unreachable() {
-    let env = TestEnv::new(11, &[("shop", 3)]);
-    let process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, process) = healthy_shop(11, 3).await;
     let first = versions(&env, 2);
     assert_eq!(first[1], "model");
 
-    env.simulation.lock().unwrap().adjust_state = Some(|state| {
+    env.simulation().adjust_state = Some(|state| {
         if state.instance == "shop-2"
             && let wire::MysqldState::Running { server } = &mut state.mysqld
         {
@@ -28,21 +27,15 @@ async fn versions_follow_the_agent_and_stay_while_it_is_unreachable() {
         }
     });
     let patched = json!([format!("{}-patched", first[0].as_str().unwrap()), "newer"]);
-    env.wait_until("the new versions", WAIT_TIMEOUT, |env| {
-        versions(env, 2) == patched
-    })
-    .await;
+    env.wait_for("the new versions", |env| versions(env, 2) == patched)
+        .await;
     assert_eq!(versions(&env, 1), first);
     assert_idle(&env).await;
 
     drop(process);
-    env.simulation
-        .lock()
-        .unwrap()
-        .unresponsive
-        .insert("shop-2".to_owned());
+    env.simulation().unresponsive.insert("shop-2".to_owned());
     let _next = OperatorProcess::start(&env, "operator-b", 0);
-    env.wait_until("shop-2 is unreachable", WAIT_TIMEOUT, |env| {
+    env.wait_for("shop-2 is unreachable", |env| {
         env.status("shop")["instances"][2]["situation"] == "Unreachable"
     })
     .await;

@@ -7,9 +7,7 @@ use serde_json::{Value, json};
 use wire::{AgentWarning, DiskUsage};
 
 use crate::backups::enable_backups;
-use crate::clusters::{
-    SETTLE_TIME, WAIT_TIMEOUT, assert_idle, cluster_event_messages, start_healthy_cluster,
-};
+use crate::clusters::{SETTLE_TIME, assert_idle, cluster_event_messages, start_healthy_cluster};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
 use crate::settings::update_spec;
@@ -41,15 +39,13 @@ fn report_usage(env: &TestEnv, used_gib: u64, total_gib: u64) {
         total_bytes: total_gib * GIB,
         free_bytes: (total_gib - used_gib) * GIB,
     };
-    let mut simulation = env.simulation.lock().unwrap();
+    let mut simulation = env.simulation();
     simulation.disks.insert("shop-1".to_owned(), disk);
 }
 
 async fn wait_for_sizes(env: &TestEnv, expected: &[&str]) {
-    env.wait_until(&format!("{expected:?}"), WAIT_TIMEOUT, |env| {
-        sizes(env) == expected
-    })
-    .await;
+    env.wait_for(&format!("{expected:?}"), |env| sizes(env) == expected)
+        .await;
 }
 
 /// Returns the condition's message.
@@ -137,8 +133,7 @@ async fn grown_size_outlasts_the_opt_in() {
 
     update_spec(&env, &json!({"storage": {"size": "100Gi"}, "replicas": 3}));
     wait_for_sizes(&env, &["125Gi"; 3]).await;
-    env.wait_until("Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_for_healthy("shop").await;
     assert_idle(&env).await;
     assert_eq!(env.condition("shop", "Reconciled")["reason"], "AsWanted");
     assert_eq!(env.condition("shop", "VolumesCanGrow"), Value::Null);
@@ -154,8 +149,7 @@ async fn grown_size_outlasts_the_opt_in() {
     for count in 4..=6 {
         wait_for_sizes(&env, &vec!["125Gi"; count]).await;
     }
-    env.wait_until("Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_for_healthy("shop").await;
     let job = enable_backups(&env).await.to_string();
     assert!(job.contains(r#""storage":"125Gi""#), "{job}");
 }
@@ -215,11 +209,7 @@ async fn other_data_on_the_file_system_causes_no_expansion() {
 
     let notices = (vec![AgentWarning::new(wire::BALLAST_WARNING, "")], vec![]);
     let instance = "shop-1".to_owned();
-    env.simulation
-        .lock()
-        .unwrap()
-        .notices
-        .insert(instance, notices);
+    env.simulation().notices.insert(instance, notices);
     report_usage(&env, 90, 100);
     wait_for_reason(&env, "NoKnownObstacle").await;
     assert_idle(&env).await;

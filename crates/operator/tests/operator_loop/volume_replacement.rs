@@ -4,7 +4,7 @@ use fake_api::fault::Fault;
 use manifests::labels::{KEPT_BECAUSE, KEPT_SINCE};
 use serde_json::{Value, json};
 
-use crate::clusters::{WAIT_TIMEOUT, assert_idle, start_healthy_cluster};
+use crate::clusters::{assert_idle, healthy_shop};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 use crate::settings::update_spec;
@@ -29,11 +29,10 @@ pub(crate) fn create_class(env: &TestEnv, name: &str) {
 
 #[tokio::test(start_paused = true)]
 async fn nothing_is_replaced_until_the_class_is_known_to_exist() {
-    let env = TestEnv::new(69, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(69, 3).await;
     let storage = json!({"storageClassName": "fats", "size": "2Gi", "replaceVolumes": true});
     update_spec(&env, &json!({"storage": storage}));
-    env.wait_until("the refusal", WAIT_TIMEOUT, |env| {
+    env.wait_for("the refusal", |env| {
         reports(env, "StorageClass fats does not exist")
     })
     .await;
@@ -44,7 +43,7 @@ async fn nothing_is_replaced_until_the_class_is_known_to_exist() {
         })));
     };
     fail_with(500);
-    env.wait_until("the API error", WAIT_TIMEOUT, |env| {
+    env.wait_for("the API error", |env| {
         reports(env, "Failed to read StorageClass fats")
     })
     .await;
@@ -53,7 +52,7 @@ async fn nothing_is_replaced_until_the_class_is_known_to_exist() {
     assert_eq!(env.deleted(), [""; 0]);
 
     fail_with(403);
-    env.wait_until("the missing proof", WAIT_TIMEOUT, |env| {
+    env.wait_for("the missing proof", |env| {
         reports(env, "may not read StorageClass fats")
     })
     .await;
@@ -67,32 +66,26 @@ async fn nothing_is_replaced_until_the_class_is_known_to_exist() {
         "spec": {"storageClassName": "fats", "volumeName": "volume"},
     });
     env.api.put("v1", PVCS, bound);
-    env.wait_until("a new PVC", WAIT_TIMEOUT, |env| {
-        env.api.all(PVCS).len() == 5
-    })
-    .await;
+    env.wait_for("a new PVC", |env| env.api.all(PVCS).len() == 5)
+        .await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn class_change_replaces_every_pvc_once_across_leaders() {
-    let env = TestEnv::new(70, &[("shop", 3)]);
-    let process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, process) = healthy_shop(70, 3).await;
     create_class(&env, "fast");
     let storage = json!({"storageClassName": "fast", "size": "2Gi", "replaceVolumes": true});
     update_spec(&env, &json!({"storage": storage}));
-    env.wait_until("one replacement", WAIT_TIMEOUT, |env| {
-        reports(env, "2 of 3 left")
-    })
-    .await;
+    env.wait_for("one replacement", |env| reports(env, "2 of 3 left"))
+        .await;
     assert_eq!(env.condition("shop", "Ready")["status"], "False");
     drop(process);
     let _process = OperatorProcess::start(&env, "operator-b", 0);
     for count in [5, 6] {
         let exists = |env: &TestEnv| env.api.all(PVCS).len() >= count;
-        env.wait_until("the next PVC", WAIT_TIMEOUT, exists).await;
+        env.wait_for("the next PVC", exists).await;
     }
-    env.wait_until("Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_for_healthy("shop").await;
     assert_idle(&env).await;
     assert_eq!(env.api.all(PVCS).len(), 6);
     for ordinal in 0..3 {
@@ -108,16 +101,14 @@ async fn class_change_replaces_every_pvc_once_across_leaders() {
 
 #[tokio::test(start_paused = true)]
 async fn reports_pvcs_of_another_class_that_are_not_being_replaced() {
-    let env = TestEnv::new(74, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(74, 1).await;
     update_spec(
         &env,
         &json!({"storage": {"storageClassName": "fast", "size": "1Gi"}}),
     );
     let is_reported =
         |env: &TestEnv| env.condition("shop", "Reconciled")["reason"] == "VolumeClassDiffers";
-    env.wait_until("reason VolumeClassDiffers", WAIT_TIMEOUT, is_reported)
-        .await;
+    env.wait_for("reason VolumeClassDiffers", is_reported).await;
     let message = env.condition("shop", "Reconciled")["message"].to_string();
     assert!(message.contains("fast: data-shop-0-0."), "{message}");
     assert!(env.is_healthy("shop"));
@@ -125,17 +116,14 @@ async fn reports_pvcs_of_another_class_that_are_not_being_replaced() {
 
 #[tokio::test(start_paused = true)]
 async fn shrinking_is_refused_while_the_used_space_is_unknown() {
-    let env = TestEnv::new(71, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(71, 3).await;
     update_spec(
         &env,
         &json!({"storage": {"size": "500Mi", "replaceVolumes": true}}),
     );
-    env.wait_until(
-        "status.why reports that the PVCs are not replaced",
-        WAIT_TIMEOUT,
-        |env| reports(env, "are not replaced"),
-    )
+    env.wait_for("status.why reports that the PVCs are not replaced", |env| {
+        reports(env, "are not replaced")
+    })
     .await;
     assert_idle(&env).await;
     assert_eq!(env.api.all(PVCS).len(), 3);
@@ -143,8 +131,7 @@ async fn shrinking_is_refused_while_the_used_space_is_unknown() {
 
 #[tokio::test(start_paused = true)]
 async fn restart_annotation_replaces_every_pod() {
-    let env = TestEnv::new(72, &[("shop", 3)]);
-    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, _process) = healthy_shop(72, 3).await;
     let key = "kubectl.kubernetes.io/restartedAt";
     update_spec(&env, &json!({"podTemplate": {"annotations": {key: "now"}}}));
     let is_restarted = |env: &TestEnv| {
@@ -154,7 +141,7 @@ async fn restart_annotation_replaces_every_pod() {
                 .iter()
                 .all(|it| it["metadata"]["annotations"][key] == "now")
     };
-    env.wait_until("new Pods", WAIT_TIMEOUT, is_restarted).await;
+    env.wait_for("new Pods", is_restarted).await;
     let deleted = env.deleted();
     assert_eq!(
         deleted.iter().filter(|it| it.contains("pod")).count(),
@@ -167,8 +154,7 @@ async fn restart_annotation_replaces_every_pod() {
 #[tokio::test(start_paused = true)]
 async fn kept_because_annotation_retains_pvc_on_scale_down() {
     for policy in ["Delete", "Retain"] {
-        let env = TestEnv::new(73, &[("shop", 3)]);
-        let _process = start_healthy_cluster(&env, "shop", 3).await;
+        let (env, _process) = healthy_shop(73, 3).await;
         let name = "data-shop-2-0";
         env.api.change(PVCS, name, |pvc| {
             pvc["metadata"]["annotations"][KEPT_BECAUSE] = json!("evidence");
@@ -181,8 +167,7 @@ async fn kept_because_annotation_retains_pvc_on_scale_down() {
             |env: &TestEnv, key| pvc(env, name)["metadata"]["annotations"][key].clone();
         let is_done =
             |env: &TestEnv| env.is_healthy("shop") && annotation(env, KEPT_SINCE).is_string();
-        env.wait_until("the scale-down", WAIT_TIMEOUT, is_done)
-            .await;
+        env.wait_for("the scale-down", is_done).await;
         assert_idle(&env).await;
         assert_eq!(annotation(&env, KEPT_BECAUSE), "evidence", "{policy}");
     }

@@ -6,7 +6,7 @@ use manifests::labels::{KEPT_BECAUSE, KEPT_SINCE};
 use serde_json::{Value, json};
 
 use crate::clusters::{
-    SETTLE_TIME, WAIT_TIMEOUT, assert_idle, cluster_event_messages, event_messages,
+    SETTLE_TIME, assert_idle, cluster_event_messages, event_messages, healthy_shop,
     start_healthy_cluster,
 };
 use crate::fake::operator_process::OperatorProcess;
@@ -33,14 +33,12 @@ fn reject_expansion(env: &TestEnv) {
 
 #[tokio::test(start_paused = true)]
 async fn applies_deletion_policy_despite_rejected_expansion() {
-    let env = TestEnv::new(60, &[("shop", 2)]);
-    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    let (env, _process) = healthy_shop(60, 2).await;
     update_spec(&env, &json!({"deletion": {"policy": "Delete"}}));
     let on_deletion_matches = |env: &TestEnv, what: &str| env.status("shop")["onDeletion"] == what;
     let will_delete = "The data will be deleted: data-shop-0-0, data-shop-1-0.";
-    env.wait_until(
+    env.wait_for(
         "status.onDeletion reports that the PVCs will be deleted",
-        WAIT_TIMEOUT,
         |env| on_deletion_matches(env, will_delete),
     )
     .await;
@@ -48,16 +46,14 @@ async fn applies_deletion_policy_despite_rejected_expansion() {
     update_spec(&env, &json!({"storage": {"size": "9Gi"}}));
     let reason = |env: &TestEnv| env.condition("shop", "Reconciled")["reason"].clone();
     let refused = |env: &TestEnv| reason(env) == "VolumeCannotGrow";
-    env.wait_until("reason VolumeCannotGrow", WAIT_TIMEOUT, refused)
-        .await;
+    env.wait_for("reason VolumeCannotGrow", refused).await;
 
     let policy = json!({"policy": "Retain", "protection": true});
     update_spec(&env, &json!({"deletion": policy}));
     let will_retain = "Deletion is blocked by spec.deletion.protection. Without protection: The data will be \
          retained: data-shop-0-0, data-shop-1-0.";
-    env.wait_until(
+    env.wait_for(
         "status.onDeletion reports that the PVCs will be retained",
-        WAIT_TIMEOUT,
         |env| on_deletion_matches(env, will_retain),
     )
     .await;
@@ -71,28 +67,22 @@ async fn applies_deletion_policy_despite_rejected_expansion() {
 
     update_spec(&env, &json!({"storage": {"size": "1Gi"}}));
     let is_reconciled = |env: &TestEnv| reason(env) == "AsWanted";
-    env.wait_until(
-        "reason AsWanted after reverting the size",
-        WAIT_TIMEOUT,
-        is_reconciled,
-    )
-    .await;
+    env.wait_for("reason AsWanted after reverting the size", is_reconciled)
+        .await;
     assert_idle(&env).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn on_deletion_status_reflects_pvc_ownership() {
-    let env = TestEnv::new(61, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(61, 1).await;
     update_spec(&env, &json!({"deletion": {"policy": "Delete"}}));
     let on_deletion_matches = |env: &TestEnv, what: &str| {
         let reported = env.status("shop")["onDeletion"].to_string();
         reported.contains(what)
     };
     let will_delete = "The data will be deleted: data-shop-0-0";
-    env.wait_until(
+    env.wait_for(
         "status.onDeletion reports that the PVCs will be deleted",
-        WAIT_TIMEOUT,
         |env| on_deletion_matches(env, will_delete),
     )
     .await;
@@ -102,9 +92,8 @@ async fn on_deletion_status_reflects_pvc_ownership() {
     update_spec(&env, &json!({"deletion": {"policy": "Retain"}}));
     let still_owned =
         "data-shop-0-0. The cluster still owns these PVCs although spec.deletion.policy is Retain";
-    env.wait_until(
+    env.wait_for(
         "status.onDeletion reports that the cluster still owns the PVC",
-        WAIT_TIMEOUT,
         |env| on_deletion_matches(env, still_owned),
     )
     .await;
@@ -121,31 +110,19 @@ async fn expands_only_used_pvcs_and_sizes_new_ones_like_primary() {
         let annotations = get_pvc(env, "data-shop-1-0")["metadata"]["annotations"].clone();
         annotations[KEPT_SINCE].is_string()
     };
-    env.wait_until(
-        "the removed instance's PVC is retained",
-        WAIT_TIMEOUT,
-        is_retained,
-    )
-    .await;
+    env.wait_for("the removed instance's PVC is retained", is_retained)
+        .await;
     update_spec(&env, &json!({"storage": {"size": "9Gi"}}));
     let is_expanded = |name: &'static str| move |env: &TestEnv| pvc_size(env, name) == "9Gi";
-    env.wait_until(
-        "the PVC in use is expanded",
-        WAIT_TIMEOUT,
-        is_expanded("data-shop-0-0"),
-    )
-    .await;
+    env.wait_for("the PVC in use is expanded", is_expanded("data-shop-0-0"))
+        .await;
     assert_idle(&env).await;
     assert_eq!(pvc_size(&env, "data-shop-1-0"), "1Gi");
 
     update_spec(&env, &json!({"storage": {"size": "2Gi"}, "replicas": 3}));
     let is_scaled_up = |env: &TestEnv| env.is_healthy("shop") && is_expanded("data-shop-2-0")(env);
-    env.wait_until(
-        "the new PVC is as large as the primary's",
-        WAIT_TIMEOUT,
-        is_scaled_up,
-    )
-    .await;
+    env.wait_for("the new PVC is as large as the primary's", is_scaled_up)
+        .await;
     let reported = env.condition("shop", "Reconciled");
     assert_eq!(reported["reason"], "VolumesLarger");
     let message = reported["message"].as_str().unwrap();
@@ -172,8 +149,7 @@ async fn rebuild_replica(env: &TestEnv) -> String {
             json!(format!("instance=shop-{ordinal} volume={uid}"));
     });
     let is_done = |env: &TestEnv| env.is_healthy("shop") && !get_pvc(env, &new).is_null();
-    env.wait_until("the replica runs on a new PVC", WAIT_TIMEOUT, is_done)
-        .await;
+    env.wait_for("the replica runs on a new PVC", is_done).await;
     env.advance(SETTLE_TIME).await;
     old
 }
@@ -189,8 +165,7 @@ fn annotate_pvc(env: &TestEnv, name: &str, annotations: &Value) {
 /// Retention uses the wall clock instead of virtual time, so the test backdates the annotation.
 #[tokio::test(start_paused = true)]
 async fn replaced_pvc_expires_across_leaders_unless_manually_retained() {
-    let env = TestEnv::new(63, &[("shop", 3)]);
-    let process = start_healthy_cluster(&env, "shop", 3).await;
+    let (env, process) = healthy_shop(63, 3).await;
     let old = rebuild_replica(&env).await;
     assert_idle(&env).await;
     let why = get_pvc(&env, &old)["metadata"]["annotations"][KEPT_BECAUSE].clone();
@@ -219,7 +194,7 @@ async fn replaced_pvc_expires_across_leaders_unless_manually_retained() {
     annotate_pvc(&env, &old, &json!({KEPT_BECAUSE: why}));
     let given_up = |env: &TestEnv| env.status("shop")["ha"]["givenUp"].clone();
     let is_recorded = |env: &TestEnv| given_up(env)[0]["generation"] == 0;
-    env.wait_until("status.ha.givenUp lists the PVC", WAIT_TIMEOUT, is_recorded)
+    env.wait_for("status.ha.givenUp lists the PVC", is_recorded)
         .await;
     drop(process);
     env.api.set_faults(None);
@@ -232,8 +207,7 @@ async fn replaced_pvc_expires_across_leaders_unless_manually_retained() {
     let is_done = |env: &TestEnv| {
         env.is_healthy("shop") && get_pvc(env, &old).is_null() && given_up(env).is_null()
     };
-    env.wait_until("the expired PVC is deleted", WAIT_TIMEOUT, is_done)
-        .await;
+    env.wait_for("the expired PVC is deleted", is_done).await;
     assert_idle(&env).await;
     assert_eq!(env.api.all(PVCS).len(), 3);
     let messages = cluster_event_messages(&env, "VolumeGivenUp");
@@ -250,8 +224,7 @@ async fn replaced_pvc_expires_across_leaders_unless_manually_retained() {
 /// else reports that the garbage collector cannot delete the PVC.
 #[tokio::test(start_paused = true)]
 async fn reports_protected_pvc_after_cluster_deletion() {
-    let env = TestEnv::new(67, &[("shop", 1)]);
-    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    let (env, _process) = healthy_shop(67, 1).await;
     let protected = json!({"policy": "Delete", "protection": true});
     update_spec(&env, &json!({"deletion": protected}));
     let is_protected = |env: &TestEnv| {
@@ -259,12 +232,8 @@ async fn reports_protected_pvc_after_cluster_deletion() {
         metadata["labels"][manifests::labels::PROTECTED] == "true"
             && metadata["ownerReferences"].is_array()
     };
-    env.wait_until(
-        "the PVC has the protection label",
-        WAIT_TIMEOUT,
-        is_protected,
-    )
-    .await;
+    env.wait_for("the PVC has the protection label", is_protected)
+        .await;
     update_spec(
         &env,
         &json!({"paused": true, "deletion": {"policy": "Delete"}}),
@@ -273,7 +242,7 @@ async fn reports_protected_pvc_after_cluster_deletion() {
     env.api.delete("mysqlclusters", "shop");
     let messages = |env: &TestEnv| event_messages(env, "VolumeStillProtected");
     let has_event = |env: &TestEnv| !messages(env).is_empty();
-    env.wait_until("a VolumeStillProtected Event", WAIT_TIMEOUT, has_event)
+    env.wait_for("a VolumeStillProtected Event", has_event)
         .await;
     let command = "kubectl --namespace db label pvc data-shop-0-0 mysql.katazuke.dev/protected-";
     let messages = messages(&env);

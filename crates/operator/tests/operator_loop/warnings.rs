@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use wire::{AgentRepair, AgentWarning};
 
-use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, cluster_event_messages};
+use crate::clusters::{SETTLE_TIME, assert_idle, cluster_event_messages};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
 
@@ -14,10 +14,7 @@ async fn healthy_cluster() -> (TestEnv, OperatorProcess) {
     let env = TestEnv::new(11, &[("shop", 3)]);
     let process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 3}));
-    env.wait_until("the cluster is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
     env.advance(SETTLE_TIME).await;
     (env, process)
 }
@@ -25,9 +22,7 @@ async fn healthy_cluster() -> (TestEnv, OperatorProcess) {
 async fn report(env: &TestEnv, instance: &str, warnings: &[AgentWarning], repair_ids: &[u64]) {
     let repair = |id: &u64| AgentRepair::new(*id, REASON, &format!("Repair {id}."));
     let notices = (warnings.to_vec(), repair_ids.iter().map(repair).collect());
-    env.simulation
-        .lock()
-        .unwrap()
+    env.simulation()
         .notices
         .insert(instance.to_owned(), notices);
     env.advance(SETTLE_TIME).await;
@@ -48,19 +43,15 @@ async fn warning_is_published_once_and_stays_until_its_agent_clears_it() {
     assert_idle(&env).await;
 
     drop(process);
-    env.simulation
-        .lock()
-        .unwrap()
-        .unresponsive
-        .insert("shop-2".to_owned());
+    env.simulation().unresponsive.insert("shop-2".to_owned());
     let _next = OperatorProcess::start(&env, "operator-b", 0);
     env.advance(SETTLE_TIME + SETTLE_TIME).await;
     report(&env, "shop-1", &[], &[]).await;
     report(&env, "shop-2", &[], &[]).await;
     assert_eq!(env.status("shop")["warnings"], expected(&["shop-2"]));
 
-    env.simulation.lock().unwrap().unresponsive.clear();
-    env.wait_until("the warning is cleared", WAIT_TIMEOUT, |env| {
+    env.simulation().unresponsive.clear();
+    env.wait_for("the warning is cleared", |env| {
         env.status("shop")["warnings"] == Value::Null
     })
     .await;

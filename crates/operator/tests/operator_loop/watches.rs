@@ -6,7 +6,7 @@ use fake_api::fault::Fault;
 use manifests::labels::RETAINED_SINCE;
 use serde_json::{Value, json};
 
-use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, start_healthy_cluster};
+use crate::clusters::{SETTLE_TIME, start_healthy_cluster};
 use crate::fake::log;
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{GROUP, NAMESPACE, TestEnv};
@@ -52,10 +52,7 @@ async fn unreadable_cluster_is_reported_and_affects_no_other() {
     });
     env.api.put(GROUP, "mysqlbackups", backup);
     env.create_cluster("till", "uid-of-till", &json!({"replicas": 1}));
-    env.wait_until("till is Healthy", WAIT_TIMEOUT, |env| {
-        env.is_healthy("till")
-    })
-    .await;
+    env.wait_for_healthy("till").await;
     env.advance(Duration::from_mins(4)).await;
     let pvcs = env.api.all("persistentvolumeclaims");
     assert_eq!(count_lines(&pvcs, RETAINED_SINCE), 0);
@@ -64,8 +61,7 @@ async fn unreadable_cluster_is_reported_and_affects_no_other() {
 
     set_replicas(&env, 1);
     let is_ready = |env: &TestEnv| env.condition("shop", "Ready")["status"] == "True";
-    env.wait_until("shop is Ready", WAIT_TIMEOUT, is_ready)
-        .await;
+    env.wait_for("shop is Ready", is_ready).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -7,7 +7,6 @@ use super::{
     create_restored_cluster, enable_backups, finish_job, get, names, new_env, set_catalog,
     wait_for, wait_for_reason,
 };
-use crate::clusters::WAIT_TIMEOUT;
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
 
@@ -22,8 +21,7 @@ async fn a_difference_reaches_the_archiver_and_causes_one_backup() {
     let env = new_env(170, &[("shop", 3)]);
     let process = OperatorProcess::start(&env, "operator-a", 0);
     env.create_cluster("shop", "uid-of-shop", &json!({}));
-    env.wait_until("Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_for_healthy("shop").await;
     enable_backups(&env).await;
     let summary = json!({"id": "b1", "takenAt": 4_000_000_000_i64, "verification": {}});
     set_catalog(&env, json!({"backups": [summary], "restorableFrom": 1}));
@@ -40,7 +38,7 @@ async fn a_difference_reaches_the_archiver_and_causes_one_backup() {
         }]);
     });
     let _process = OperatorProcess::start(&env, "operator-b", 0);
-    env.wait_until("the archiver's argument", WAIT_TIMEOUT, |env| {
+    env.wait_for("the archiver's argument", |env| {
         let archiver = get(env, "deployments", "shop-archiver").unwrap();
         arguments(&archiver).contains(&format!("{SERVER}:7"))
     })
@@ -52,14 +50,14 @@ async fn a_difference_reaches_the_archiver_and_causes_one_backup() {
     set_catalog(&env, catalog.clone());
     let has_state =
         |state: &'static str| move |env: &TestEnv| env.status("shop")["backupState"] == state;
-    env.wait_until("BackupNeeded", WAIT_TIMEOUT, has_state("BackupNeeded"))
+    env.wait_for("BackupNeeded", has_state("BackupNeeded"))
         .await;
     wait_for(&env, "jobs", "shop-backup").await;
     catalog["backupNeeded"] = Value::Null;
     catalog["inexactPeriods"][0]["until"] = json!(20);
     set_catalog(&env, catalog);
     finish_job(&env, "shop-backup", 0, &json!({"backedUp": summary})).await;
-    env.wait_until("OK", WAIT_TIMEOUT, has_state("OK")).await;
+    env.wait_for("OK", has_state("OK")).await;
     assert_eq!(names(&env, "mysqlbackups").len(), 2);
     assert_eq!(
         env.status("shop")["backup"]["inexactPeriods"],

@@ -14,7 +14,7 @@ async fn set_secret(env: &TestEnv, name: Option<&str>) {
     env.api.change("mysqlclusters", "shop", |it| {
         it["spec"]["backup"]["store"]["encryptionSecretName"] = json!(name);
     });
-    env.wait_until("the Deployment is updated", WAIT_TIMEOUT, |env| {
+    env.wait_for("the Deployment is updated", |env| {
         has_keys(&get(env, "deployments", "shop-archiver").unwrap()) == name.is_some()
     })
     .await;
@@ -51,13 +51,13 @@ async fn a_new_key_causes_one_backup_and_a_removed_key_is_reported() {
     update_catalog(&env, "encryption", lost.clone());
     wait_for_problem(&env, "BackedUp", "the private key of a to").await;
     // A new leader keeps the report while the archiver is silent.
-    let routes = std::mem::take(&mut env.simulation.lock().unwrap().status_routes);
+    let routes = std::mem::take(&mut env.simulation().status_routes);
     drop(process);
     let _process = OperatorProcess::start(&env, "operator-b", 0);
     env.advance(Duration::from_mins(1)).await;
     assert_eq!(env.status("shop")["backup"]["encryption"], lost);
     assert_eq!(env.status("shop")["backupState"], "EncryptionKeyMissing");
-    env.simulation.lock().unwrap().status_routes = routes;
+    env.simulation().status_routes = routes;
     update_catalog(&env, "encryption", keys);
     wait_for_reason(&env, "BackedUp", "BackupSucceeded").await;
 
@@ -89,7 +89,7 @@ async fn no_backup_starts_until_the_archiver_has_the_secret() {
     start_backed_up_cluster(&env).await;
     set_secret(&env, Some("keys")).await;
     create_backup(&env, "manual", "shop");
-    env.wait_until("the old Pod is reported", WAIT_TIMEOUT, |env| {
+    env.wait_for("the old Pod is reported", |env| {
         let status = get(env, "mysqlbackups", "manual").unwrap()["status"].to_string();
         status.contains("EncryptionNotApplied")
     })

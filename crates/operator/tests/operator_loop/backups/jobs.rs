@@ -32,7 +32,7 @@ pub(super) fn emit_warning(env: &TestEnv, object: &Value, reason: &str, message:
 }
 
 pub(super) async fn wait_for_problem(env: &TestEnv, kind: &str, text: &str) {
-    env.wait_until(text, WAIT_TIMEOUT, |env| {
+    env.wait_for(text, |env| {
         let condition = env.condition("shop", kind);
         condition["status"] == "False" && condition["message"].as_str().unwrap().contains(text)
     })
@@ -51,7 +51,7 @@ pub(super) fn expire_start(env: &TestEnv) {
 
 async fn wait_for_replacement(env: &TestEnv, job: &Value) -> Value {
     let name = job["metadata"]["name"].as_str().unwrap();
-    env.wait_until("the Job is replaced", WAIT_TIMEOUT, |env| {
+    env.wait_for("the Job is replaced", |env| {
         get(env, "jobs", name).is_some_and(|it| it["metadata"]["uid"] != job["metadata"]["uid"])
     })
     .await;
@@ -148,14 +148,10 @@ async fn rejected_archiver_pod_is_reported() {
         it["status"] = json!({"conditions": [condition]});
     });
     wait_for_problem(&env, "Archiving", QUOTA).await;
-    env.wait_until(
-        "condition BackedUp refers to condition Archiving",
-        WAIT_TIMEOUT,
-        |env| {
-            let message = env.condition("shop", "BackedUp")["message"].to_string();
-            message.contains("condition Archiving")
-        },
-    )
+    env.wait_for("condition BackedUp refers to condition Archiving", |env| {
+        let message = env.condition("shop", "BackedUp")["message"].to_string();
+        message.contains("condition Archiving")
+    })
     .await;
 }
 

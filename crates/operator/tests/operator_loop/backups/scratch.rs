@@ -91,10 +91,8 @@ async fn ten_backups_share_one_pvc_until_backups_are_disabled() {
     assert!(!env.status("shop").to_string().contains(FIRST));
 
     crate::settings::update_spec(&env, &json!({"backup": null}));
-    env.wait_until("only the data PVC", WAIT_TIMEOUT, |env| {
-        names(env, PVCS) == [DATA]
-    })
-    .await;
+    env.wait_for("only the data PVC", |env| names(env, PVCS) == [DATA])
+        .await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -148,8 +146,7 @@ async fn pvc_on_a_lost_node_is_replaced_although_it_never_terminates() {
 
     expire_start(&env);
     let has_ended = |env: &TestEnv| get(env, "pods", "shop-backup-x").is_none();
-    env.wait_until("the Job is deleted", WAIT_TIMEOUT, has_ended)
-        .await;
+    env.wait_for("the Job is deleted", has_ended).await;
     assert_eq!([back_up(&env).await, back_up(&env).await], [SECOND; 2]);
 }
 
@@ -205,8 +202,6 @@ async fn unreadable_class_gets_a_pvc_that_is_deleted_with_the_cluster() {
     assert_eq!(bind(&env).await, FIRST);
 
     env.api.delete("mysqlclusters", "shop");
-    env.wait_until("no scratch PVC", WAIT_TIMEOUT, |env| {
-        get(env, PVCS, FIRST).is_none()
-    })
-    .await;
+    env.wait_for("no scratch PVC", |env| get(env, PVCS, FIRST).is_none())
+        .await;
 }

@@ -9,9 +9,7 @@ use serde_json::json;
 use sim::SimulatedCluster;
 
 use super::{Files, set_clock, set_tls, start_with_supplied_certificate};
-use crate::clusters::{
-    SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages, start_healthy_cluster, uids,
-};
+use crate::clusters::{SETTLE_TIME, assert_idle, event_messages, start_healthy_cluster, uids};
 use crate::fake::handshake::handshake;
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{GROUP, NAMESPACE, TestEnv};
@@ -112,7 +110,7 @@ async fn start() -> (TestEnv, OperatorProcess, Kubelets) {
     });
     env.api.put(GROUP, "mysqlusers", user);
     let process = OperatorProcess::start(&env, "operator-a", 0);
-    env.wait_until("the cluster and its user", WAIT_TIMEOUT, |env| {
+    env.wait_for("the cluster and its user", |env| {
         env.is_healthy("shop") && !secret_text(env, "web-connection", "ca.crt").is_empty()
     })
     .await;

@@ -11,7 +11,7 @@ use k8s_openapi::ByteString;
 use katazuke_core::record::Ordinal;
 use serde_json::{Value, json};
 
-use crate::clusters::{WAIT_TIMEOUT, assert_idle, start_healthy_cluster};
+use crate::clusters::{assert_idle, start_healthy_cluster};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
 use crate::metrics::sample_value;
@@ -23,7 +23,7 @@ const RESYNC_TIME: Duration = Duration::from_secs(65);
 /// hours behind, so that virtual time does not overtake the machine's.
 fn set_clock(env: &TestEnv, days: i64) {
     let target = Timestamp::now() + SignedDuration::from_hours(days * 24 - 2);
-    env.simulation.lock().unwrap().clock_offset = target.duration_since(env.clock.time_of_day());
+    env.simulation().clock_offset = target.duration_since(env.clock.time_of_day());
 }
 
 /// The files of a Secret at one time.
@@ -53,7 +53,7 @@ impl Files {
     }
 
     fn mount(&self, env: &TestEnv, instance: &str) {
-        let agents = &mut env.simulation.lock().unwrap().agent_tls;
+        let agents = &mut env.simulation().agent_tls;
         agents.insert(instance.to_owned(), self.server());
     }
 }
@@ -67,12 +67,9 @@ fn set_tls(env: &TestEnv, tls: Value) {
 async fn assert_link_reconnects(env: &TestEnv) {
     Files::read(env, "shop-tls-0").mount(env, "shop-0");
     env.with_model("shop", |model| model.lose_power(Ordinal(0), 10_000));
-    env.wait_until("a lost link", WAIT_TIMEOUT, |env| !env.is_healthy("shop"))
+    env.wait_for("a lost link", |env| !env.is_healthy("shop"))
         .await;
-    env.wait_until("a new connection", WAIT_TIMEOUT, |env| {
-        env.is_healthy("shop")
-    })
-    .await;
+    env.wait_for_healthy("shop").await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -129,8 +126,7 @@ async fn start_with_supplied_certificate(env: &TestEnv) -> (OperatorProcess, Str
     let spec = json!({"replicas": 1, "tls": {"secretName": "company"}});
     env.create_cluster("shop", "uid", &spec);
     let process = OperatorProcess::start(env, "operator-a", 0);
-    env.wait_until("Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
-        .await;
+    env.wait_for_healthy("shop").await;
     (process, pem)
 }
 
@@ -144,6 +140,6 @@ async fn exports_the_expiry_of_a_supplied_certificate_while_it_is_in_use() {
     };
     assert_eq!(samples(), [Some(4_102_444_800.0), Some(2_524_608_000.0)]);
     set_tls(&env, json!({}));
-    env.wait_until("no samples", WAIT_TIMEOUT, |_| samples() == [None, None])
+    env.wait_for("no samples", |_| samples() == [None, None])
         .await;
 }

@@ -76,7 +76,7 @@ impl OperatorProcess {
             server,
             crash_injector: crash_injector.clone(),
         };
-        let operator_faults = env.simulation.lock().unwrap().operator_faults.clone();
+        let operator_faults = env.simulation().operator_faults.clone();
         let injector = crash_injector.clone();
         let fault_injector =
             FaultInjector::if_enabled(&operator_faults, move || injector.terminate());
@@ -101,7 +101,7 @@ impl OperatorProcess {
             }),
             level: logs::subscriber(&logs::LogOptions::default(), std::io::sink).1,
         };
-        let image = env.simulation.lock().unwrap().operator_image;
+        let image = env.simulation().operator_image;
         let options = Options {
             namespace: "ops".into(),
             identity: name.into(),
@@ -109,7 +109,7 @@ impl OperatorProcess {
             watch_namespace: None,
             shard: shard.parse().unwrap(),
             protect_crd: false,
-            game_days: !env.simulation.lock().unwrap().game_days_disabled,
+            game_days: !env.simulation().game_days_disabled,
             operator_faults,
             listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),
             explain_listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use fake_agent::convert::ordinal;
@@ -22,6 +22,8 @@ use super::sql_objects::SqlModel;
 
 /// The sync interval of the simulated kubelets and controllers.
 const SYNC_INTERVAL: Duration = Duration::from_millis(25);
+/// How long a test waits for a condition, unless it names a limit.
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_mins(2);
 /// The namespace of all test clusters.
 pub(crate) const NAMESPACE: &str = "db";
 pub(crate) const GROUP: &str = "mysql.katazuke.dev/v1alpha1";
@@ -150,7 +152,7 @@ impl TestEnv {
     pub(crate) fn snapshot(&self) -> EnvSnapshot {
         EnvSnapshot {
             objects: self.api.with_store(|store| store.snapshot()),
-            simulation: self.simulation.lock().unwrap().clone(),
+            simulation: self.simulation().clone(),
             at: self.clock.now(),
         }
     }
@@ -161,13 +163,17 @@ impl TestEnv {
         Self::from_parts(api, snapshot.simulation.clone(), snapshot.at)
     }
 
+    pub(crate) fn simulation(&self) -> MutexGuard<'_, SimulationState> {
+        self.simulation.lock().unwrap()
+    }
+
     pub(crate) fn with_model<T>(
         &self,
         cluster: &str,
         f: impl FnOnce(&mut SimulatedCluster) -> T,
     ) -> T {
         let now = self.clock.now();
-        let mut simulation = self.simulation.lock().unwrap();
+        let mut simulation = self.simulation();
         let model = simulation.models.get_mut(cluster).unwrap();
         model.run_until(now);
         f(model)
@@ -236,6 +242,17 @@ impl TestEnv {
     pub(crate) async fn advance(&self, time: Duration) {
         let elapsed = Instant::now() + time;
         tokio::time::sleep_until(elapsed).await;
+    }
+
+    /// Waits at most [`WAIT_TIMEOUT`] for a condition.
+    pub(crate) async fn wait_for(&self, description: &str, holds: impl Fn(&Self) -> bool) {
+        self.wait_until(description, WAIT_TIMEOUT, holds).await;
+    }
+
+    pub(crate) async fn wait_for_healthy(&self, name: &str) {
+        let description = format!("{name} is Healthy");
+        self.wait_for(&description, |env| env.is_healthy(name))
+            .await;
     }
 
     /// Waits for a condition. Panics with the cluster state on a timeout or invariant violation.
@@ -307,7 +324,7 @@ impl TestEnv {
 
     /// Returns the first invariant violation in any simulated cluster.
     pub(crate) fn violation(&self) -> Option<String> {
-        let simulation = self.simulation.lock().unwrap();
+        let simulation = self.simulation();
         let violation = simulation
             .models
             .values()

@@ -9,7 +9,7 @@ use manifests::user::DROP_FINALIZER;
 use serde_json::{Value, json};
 use wire::sql_object::{InitState, Response};
 
-use crate::clusters::{WAIT_TIMEOUT, assert_idle, event_messages, start_healthy_cluster};
+use crate::clusters::{assert_idle, event_messages, healthy_shop, start_healthy_cluster};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::sql_objects::SqlModel;
 use crate::fake::test_env::{GROUP, NAMESPACE, TestEnv};
@@ -18,8 +18,7 @@ const USERS: &str = "mysqlusers";
 const DATABASES: &str = "mysqldatabases";
 
 async fn start(replicas: u32) -> (TestEnv, OperatorProcess) {
-    let env = TestEnv::new(90, &[("shop", replicas)]);
-    let operator = start_healthy_cluster(&env, "shop", replicas).await;
+    let (env, operator) = healthy_shop(90, replicas).await;
     (env, operator)
 }
 
@@ -42,7 +41,7 @@ fn get(env: &TestEnv, plural: &str, name: &str) -> Value {
 }
 
 fn with_mysql<T>(env: &TestEnv, access: impl FnOnce(&mut SqlModel) -> T) -> T {
-    access(&mut env.simulation.lock().unwrap().sql)
+    access(&mut env.simulation().sql)
 }
 
 /// The names of the accounts and of the databases.
@@ -60,7 +59,7 @@ async fn wait_for_reason(env: &TestEnv, plural: &str, name: &str, reason: &str) 
         let generation = &get(env, plural, name)["metadata"]["generation"];
         condition(env)["reason"] == reason && condition(env)["observedGeneration"] == *generation
     };
-    env.wait_until(&format!("{name} to be {reason}"), WAIT_TIMEOUT, has_reason)
+    env.wait_for(&format!("{name} to be {reason}"), has_reason)
         .await;
     assert_eq!(condition(env)["status"] == "True", reason == "Reconciled");
     condition(env)["message"].as_str().unwrap().to_owned()
@@ -69,7 +68,7 @@ async fn wait_for_reason(env: &TestEnv, plural: &str, name: &str, reason: &str) 
 async fn delete(env: &TestEnv, plural: &str, name: &str) {
     env.api.delete(plural, name);
     let is_deleted = |env: &TestEnv| get(env, plural, name).is_null();
-    env.wait_until(&format!("{name} to be deleted"), WAIT_TIMEOUT, is_deleted)
+    env.wait_for(&format!("{name} to be deleted"), is_deleted)
         .await;
 }
 
@@ -101,12 +100,8 @@ async fn deletion_drops_accounts_and_follows_the_database_policy() {
         let names = ["web-connection", "web-generated-password"];
         names.iter().all(|name| get(env, "secrets", name).is_null())
     };
-    env.wait_until(
-        "the user's Secrets are deleted",
-        WAIT_TIMEOUT,
-        has_no_secrets,
-    )
-    .await;
+    env.wait_for("the user's Secrets are deleted", has_no_secrets)
+        .await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -165,7 +160,7 @@ async fn finalizers_are_removed_when_the_cluster_cannot_run_drop() {
             let messages = event_messages(env, "DropSkipped");
             messages.iter().filter(|it| it.contains(cause)).count() == 2
         };
-        env.wait_until(cause, WAIT_TIMEOUT, is_reported).await;
+        env.wait_for(cause, is_reported).await;
     }
 }
 
@@ -193,7 +188,7 @@ async fn postponed_drop_keeps_the_finalizer_and_honors_a_changed_policy() {
     let is_released = |env: &TestEnv| {
         get(env, DATABASES, "data")["metadata"]["finalizers"] == json!(["example.com/other"])
     };
-    env.wait_until("the drop finalizer is removed", WAIT_TIMEOUT, is_released)
+    env.wait_for("the drop finalizer is removed", is_released)
         .await;
     assert_eq!(objects(&env).1, ["orders"]);
 }

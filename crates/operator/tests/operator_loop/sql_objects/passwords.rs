@@ -9,7 +9,7 @@ use manifests::user::ROTATED_AT_ANNOTATION;
 use serde_json::{Value, json};
 
 use super::{USERS, create, get, start, wait_for_reason, with_mysql};
-use crate::clusters::{WAIT_TIMEOUT, assert_idle, start_standby};
+use crate::clusters::{assert_idle, start_standby};
 use crate::fake::log;
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
@@ -56,7 +56,7 @@ fn set_password_field(env: &TestEnv, field: &str, value: Value) {
 
 /// Waits for a condition, asserting at each poll that MySQL accepts the published password.
 async fn wait_with_valid_password(env: &TestEnv, what: &str, holds: impl Fn(&TestEnv) -> bool) {
-    env.wait_until(what, WAIT_TIMEOUT, |env| {
+    env.wait_for(what, |env| {
         assert!(
             accepted_passwords(env).contains(&published_password(env)),
             "{what}"
@@ -163,7 +163,7 @@ async fn restores_its_own_secret_and_leaves_a_foreign_one() {
     let before = secret_data(&env, "web-connection");
     env.api.delete("secrets", "web-connection");
     let exists = |env: &TestEnv| !get(env, "secrets", "web-connection").is_null();
-    env.wait_until("the connection Secret is recreated", WAIT_TIMEOUT, exists)
+    env.wait_for("the connection Secret is recreated", exists)
         .await;
     assert_eq!(secret_data(&env, "web-connection"), before);
     env.api.change("secrets", "web-connection", |secret| {
@@ -189,7 +189,7 @@ async fn reports_a_password_that_a_move_would_replace() {
     for password in ["second", "third"] {
         rotate_on_source(&env, password);
         put_password_secret(&env, "chosen", password);
-        env.wait_until(password, WAIT_TIMEOUT, |env| {
+        env.wait_for(password, |env| {
             assert_eq!(accepted_passwords(env)[0], password);
             published_password(env) == password
         })
