@@ -87,7 +87,7 @@ impl ClusterFixture {
 pub fn plugin() -> Command {
     let program = std::env::var_os("KATAZUKE_PLUGIN").map(PathBuf::from);
     let mut command = Command::new(program.unwrap_or_else(|| plugin_directory().join(PLUGIN)));
-    command.env("KUBECONFIG", test_bed().cluster.kubeconfig());
+    command.envs(test_bed().cluster.environment());
     command
 }
 

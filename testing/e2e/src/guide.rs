@@ -21,7 +21,7 @@ pub fn shell_in_checkout(script: &str) -> Command {
     shell
         .args(["-ec", script])
         .current_dir(project_root())
-        .env("KUBECONFIG", test_bed().cluster.kubeconfig());
+        .envs(test_bed().cluster.environment());
     // The variables that Cargo sets for a test would make it rebuild dependencies.
     for (name, value) in cargo_command().get_envs() {
         match value {
@@ -69,6 +69,6 @@ impl Guide {
         shell.args(["-ec", &format!("{prelude}\n{script}")]);
         shell.arg(cluster.kubectl_command().get_program());
         shell.arg(plugin_directory()).current_dir(&self.directory);
-        run(shell.env("KUBECONFIG", cluster.kubeconfig())).unwrap()
+        run(shell.envs(cluster.environment())).unwrap()
     }
 }

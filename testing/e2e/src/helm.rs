@@ -104,7 +104,7 @@ impl HelmRelease {
     fn command(&self) -> Command {
         let mut helm = self.helm.command();
         helm.current_dir(std::env::temp_dir())
-            .env("KUBECONFIG", test_bed().cluster.kubeconfig())
+            .envs(test_bed().cluster.environment())
             .args(["--namespace", self.namespace]);
         helm
     }
@@ -165,7 +165,7 @@ impl ClusterFixture {
     /// Runs a kubectl plugin binary for this namespace. Arguments are separated by spaces.
     pub fn run_plugin_binary(&self, plugin: &std::path::Path, arguments: &str) -> String {
         let mut command = Command::new(plugin);
-        command.env("KUBECONFIG", test_bed().cluster.kubeconfig());
+        command.envs(test_bed().cluster.environment());
         command.args(["--namespace", &self.name.namespace]);
         run(command.args(arguments.split(' '))).unwrap()
     }

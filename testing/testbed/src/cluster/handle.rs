@@ -59,6 +59,14 @@ impl Cluster {
         self.layout.kubeconfig()
     }
 
+    /// The variables for kubectl. The user's own cache may describe another cluster at this address.
+    pub fn environment(&self) -> [(&'static str, PathBuf); 2] {
+        [
+            ("KUBECONFIG", self.kubeconfig()),
+            ("KUBECACHEDIR", self.layout.config("kubectl-cache")),
+        ]
+    }
+
     /// Where the API server is reached from this machine.
     pub fn api_url(&self) -> String {
         format!("https://{API_ON_HOST}")
@@ -93,7 +101,7 @@ impl Cluster {
 
     pub fn kubectl_command(&self) -> Command {
         let mut command = Command::new(&self.localkube);
-        command.arg("kubectl").env("KUBECONFIG", self.kubeconfig());
+        command.arg("kubectl").envs(self.environment());
         command
     }
 
