@@ -1,5 +1,5 @@
-//! One cluster name through its first start, the loss of its namespace and an empty start.
-//! The commands come from the guide.
+//! One cluster name through its first start, the loss of its namespace, an empty start and a
+//! restore beside its retained volumes. The commands come from the guide.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,9 @@ use serde_json::{Value, json};
 use testbed::object_store::{ObjectStore, SECRET_ACCESS_KEY};
 use testbed::workload::WriteHistory;
 
-use crate::backup::{apply_credentials, names, restricted_namespace, store, wait_until_restored};
+use crate::backup::{
+    apply_credentials, names, restricted_namespace, store, wait_until_archived, wait_until_restored,
+};
 
 const GUIDE: &str = include_str!("../../../../docs/guide/restore.md");
 const GUIDE_UID: &str = "6f2f4f6a-9a53-4c7e-9c3f-0d7f5c1a2b3c";
@@ -51,6 +53,38 @@ fn unrestored(cluster: &ClusterFixture) -> Value {
 /// Runs the guide's shell block that contains `words`, and returns its output.
 fn run_guide(cluster: &ClusterFixture, words: &str, uid: &str) -> String {
     Guide::new(&GUIDE.replace(GUIDE_UID, uid), cluster).run_block(words)
+}
+
+#[test]
+fn a_restore_under_the_same_name_keeps_the_ignored_volumes() {
+    let _store = ObjectStore::start(&test_bed().cluster).unwrap();
+    let cluster = restricted_namespace("same-name");
+    apply_credentials(&cluster, SECRET_ACCESS_KEY);
+    cluster.apply_spec(&spec_in_git());
+    wait_for_backup(&cluster);
+    let time = cluster.app_sql(
+        "CREATE TABLE orders (id INT PRIMARY KEY); INSERT INTO orders VALUES (1);
+         SELECT DATE_FORMAT(UTC_TIMESTAMP(6), '%Y-%m-%dT%H:%i:%s.%fZ')",
+    );
+    cluster.app_sql("DROP TABLE orders");
+    wait_until_archived(&cluster, &cluster.executed_gtids());
+    let uid = cluster.uid();
+    cluster.kubectl(&["delete", CLUSTER, "--cascade=foreground"]);
+
+    let mut spec = spec_in_git();
+    let source = format!("{}/shop/{uid}", cluster.name.namespace);
+    spec["restore"] = json!({"store": store(), "cluster": source, "time": time});
+    cluster.apply_spec(&spec);
+    let annotation = format!("{}={uid}", manifests::labels::IGNORE_VOLUMES);
+    cluster.wait_for_problem(&["VolumeExists", &annotation]);
+    cluster.kubectl(&["annotate", CLUSTER, &annotation]);
+    wait_until_restored(&cluster);
+    assert_eq!(cluster.app_sql("TABLE orders"), "1");
+    let pvcs = names(&cluster, "pvc");
+    assert!(
+        pvcs.contains("data-shop-0-0") && pvcs.contains("data-shop-0-1"),
+        "{pvcs}"
+    );
 }
 
 #[test]
