@@ -2,11 +2,7 @@
 //! its last document is rejected, at which path and with which message. Earlier documents are
 //! applied first.
 
-#![allow(
-    clippy::unwrap_used,
-    unreachable_pub,
-    reason = "shared by several test crates, which may panic"
-)]
+#![allow(unreachable_pub, reason = "shared by the test modules")]
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube_cel::{CompiledSchema, compile_schema, validate_compiled};

@@ -3,12 +3,10 @@
 //! not recorded in the status.
 
 #![allow(
-    clippy::unwrap_used,
     clippy::panic,
     clippy::struct_excessive_bools,
     unreachable_pub,
-    dead_code,
-    reason = "each test crate uses only part of the model"
+    reason = "a test model"
 )]
 
 mod actions;
