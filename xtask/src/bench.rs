@@ -1,4 +1,4 @@
-//! Starts the benchmarks in `crates/agent/benches`, which need mysqld but no Kubernetes.
+//! Starts the benchmarks in `testing/mysqld/benches`, which need mysqld but no Kubernetes.
 
 use std::path::PathBuf;
 

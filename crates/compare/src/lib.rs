@@ -4,7 +4,7 @@
 //!
 //! A [`Comparer`] proceeds in short steps, and continues on new connections after an error. It only
 //! reads, and opens no transaction. It shares no code with the copy, whose faults it must detect.
-//! The tests that need mysqld are in `crates/agent/tests/mysqld`.
+//! The tests that need mysqld are in `testing/mysqld/tests/mysqld`.
 
 mod accounts;
 mod checkpoint;

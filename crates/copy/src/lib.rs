@@ -5,7 +5,7 @@
 //! [`LogicalCopy::create_schema`] creates those first, so that a rejected one fails early, and
 //! [`LogicalCopy::load`] copies the rows. The source's data is only read. Accounts are the caller's job.
 //!
-//! The tests that need mysqld are in `crates/agent/tests/mysqld/standby`.
+//! The tests that need mysqld are in `testing/mysqld/tests/mysqld/standby`.
 
 mod catalog;
 mod changes;

@@ -5,7 +5,7 @@
 //! statements are passed on byte for byte. Memory use depends on the largest statement and on the
 //! size of the schema, not on the number of rows.
 //!
-//! The tests that need mysqld are in `crates/agent/tests/mysqld/import`.
+//! The tests that need mysqld are in `testing/mysqld/tests/mysqld/import`.
 
 mod adapt;
 mod completeness;

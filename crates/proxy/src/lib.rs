@@ -4,7 +4,7 @@
 //!
 //! No safety rule depends on it: mysqld judges every login and enforces fencing.
 //!
-//! The tests that need mysqld are in `crates/agent/tests/mysqld/proxy`.
+//! The tests that need mysqld are in `testing/mysqld/tests/mysqld/proxy`.
 
 mod backend;
 mod cause;

@@ -5,7 +5,7 @@
 //! and [`Recovery::apply`] puts the rows back. All progress is in that database and replicates with
 //! the rows, so every script can run again, also on another primary.
 //!
-//! The tests that need mysqld are in `crates/agent/tests/mysqld/backups/recover`.
+//! The tests that need mysqld are in `testing/mysqld/tests/mysqld/backups/recover`.
 
 mod apply;
 mod export;

@@ -47,7 +47,7 @@ pub const UNMODELED_FAULTS: &[UnmodeledFault] = &[
     unmodeled(
         60,
         "SuperReadOnlyTamper",
-        "crates/agent/tests/mysqld/settings.rs",
+        "testing/mysqld/tests/mysqld/settings.rs",
         "fn reports_and_reverts_manual_changes",
     ),
     // Ages come from the monotonic clock, and no decision uses the wall clock.

@@ -123,9 +123,9 @@ pub(super) struct AgentClient<'a>(pub &'a Cluster, pub usize);
 impl AgentClient<'_> {
     pub(super) fn output(&self, account: Account, arguments: &[&str], input: &[u8]) -> Output {
         let instance = &self.0.instances[self.1];
-        let mut command = Command::new(env!("CARGO_BIN_EXE_katazuke-agent"));
+        let mut command = Command::new(crate::tier::katazuke());
         command
-            .args(["mysql", "--client"])
+            .args(["agent", "mysql", "--client"])
             .arg(write_wrapper(&instance.path(""), "bin/mysql"))
             .arg("--app-dir")
             .arg(instance.path("app"))

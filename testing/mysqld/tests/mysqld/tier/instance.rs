@@ -32,7 +32,7 @@ use wire::{AgentState, CommandRequest, CommandResponse, WatchFrame, layout};
 use super::wrappers::{User, write_mysqld_wrapper_for};
 use super::{CLUSTER_UID, WAIT_TIMEOUT, pki::TestCa};
 
-/// A `katazuke` binary to run instead of the agent that was built with the tests.
+/// A `katazuke` binary to run instead of the one of this checkout.
 pub static KATAZUKE_BINARY: OnceLock<String> = OnceLock::new();
 
 pub struct Instance {
@@ -167,6 +167,11 @@ impl Instance {
         fs::write(path, format!("{} {argument}\n", script.trim_end())).unwrap();
     }
 
+    pub fn program(&self) -> &Path {
+        let other = self.katazuke_binary.as_deref();
+        other.map_or_else(|| super::katazuke(), Path::new)
+    }
+
     /// Starts the agent, in a process group of its own.
     pub fn start(&mut self) {
         let path = self.path("log");
@@ -175,32 +180,31 @@ impl Instance {
             .append(true)
             .open(path)
             .unwrap();
-        let katazuke = self.katazuke_binary.as_deref();
-        let program = katazuke.unwrap_or(env!("CARGO_BIN_EXE_katazuke-agent"));
+        let program = self.program();
         let user = self.uid.map_or(User::Root, |_| User::Other);
         let mysqld = write_mysqld_wrapper_for(self.mysql_root_variable, &self.directory, user);
         let mut command = match self.uid {
             None => self.command_with_volume(program),
             Some(uid) => {
+                // As in a Pod: the agent executes itself, and this user may not reach the checkout.
+                let installed = self.path("katazuke");
+                let mut install = Command::new(program);
+                testbed::host::run(install.args(["agent", "install"]).arg(&installed)).unwrap();
                 chown_recursive(&self.directory, uid);
                 let mut command = Command::new("setpriv");
                 command
                     .args([format!("--reuid={uid}"), format!("--regid={uid}")])
-                    .args([
-                        "--clear-groups",
-                        "--no-new-privs",
-                        "--bounding-set=-all",
-                        program,
-                    ]);
+                    .args(["--clear-groups", "--no-new-privs", "--bounding-set=-all"])
+                    .arg(installed);
                 command
             }
         };
         // Hides the limits of the test machine. The first release lacks the flag.
         let cgroup = format!("--cgroup-dir={}", self.directory.display());
-        let cgroup = katazuke.is_none().then_some(cgroup);
+        let cgroup = self.katazuke_binary.is_none().then_some(cgroup);
         command
-            .args(katazuke.map(|_| "agent"))
             .args([
+                "agent",
                 "run",
                 "--instance",
                 &self.name,
@@ -247,7 +251,7 @@ impl Instance {
         self.process = Some(process);
     }
 
-    fn command_with_volume(&self, program: &str) -> Command {
+    fn command_with_volume(&self, program: &Path) -> Command {
         let Some(bytes) = self.volume_bytes else {
             return Command::new(program);
         };

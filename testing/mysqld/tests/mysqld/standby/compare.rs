@@ -44,8 +44,8 @@ pub(super) async fn mirror_test_accounts(source: &Source, standby: &Cluster) {
 
 /// Runs `agent compare`, and returns the message of the result.
 pub(super) async fn compare(standby: &Cluster) -> String {
-    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_katazuke-agent"));
-    command.args(["compare", "--json", "--run-dir"]);
+    let mut command = tokio::process::Command::new(crate::tier::katazuke());
+    command.args(["agent", "compare", "--json", "--run-dir"]);
     command.arg(standby.instances[0].path("run"));
     let output = tokio::time::timeout(8 * crate::tier::WAIT_TIMEOUT, command.output())
         .await

@@ -21,6 +21,7 @@ pub mod idle;
 pub mod instance;
 pub mod jobs;
 pub mod pki;
+mod program;
 pub mod proxy;
 pub mod recover;
 pub mod segments;
@@ -49,6 +50,7 @@ use wire::{
 
 use instance::Instance;
 use pki::TestCa;
+pub use program::katazuke;
 
 pub const CLUSTER_UID: &str = "5b1fe0a4-0000-4000-8000-000000000000";
 

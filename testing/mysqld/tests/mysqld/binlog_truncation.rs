@@ -146,8 +146,8 @@ async fn killed_primary_rejoins_with_its_data_and_new_uuid() {
 
 /// The command that `kubectl exec` runs in the Pod.
 pub(crate) fn run_archive_command(cluster: &Cluster, asked: &[&str]) -> Output {
-    process::Command::new(env!("CARGO_BIN_EXE_katazuke-agent"))
-        .arg("archive")
+    process::Command::new(crate::tier::katazuke())
+        .args(["agent", "archive"])
         .args(asked)
         .arg("--agent-dir")
         .arg(cluster.instances[0].path("volume/katazuke"))

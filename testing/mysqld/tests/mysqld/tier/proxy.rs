@@ -47,10 +47,8 @@ impl Proxy {
             &wire::proxy::common_name("shop"),
             wire::proxy::ORGANIZATION,
         );
-        let built = Path::new(env!("CARGO_BIN_EXE_katazuke-agent")).with_file_name("katazuke");
-        let binary = binary.or(cluster.instances[0].katazuke_binary.as_deref());
-        let program = binary.map_or(built, PathBuf::from);
-        let mut command = Process::new(&program);
+        let program = binary.map_or_else(|| cluster.instances[0].program(), Path::new);
+        let mut command = Process::new(program);
         command
             .args(["proxy", "--bind=127.0.0.1"])
             .arg(format!("--server-name={PRIMARY_SERVICE}"))
@@ -68,10 +66,7 @@ impl Proxy {
             .stdin(Stdio::null())
             .stderr(log.try_clone().unwrap())
             .stdout(log);
-        let process = command.spawn().unwrap_or_else(|error| {
-            let program = program.display();
-            panic!("failed to start {program}: {error}; `cargo build --workspace` builds it")
-        });
+        let process = command.spawn().unwrap();
         let mut proxy = Self {
             port,
             probe_port,

@@ -35,8 +35,8 @@ fn passes_password_only_in_anonymous_file() {
     }
     let spy = folder.path().join("spy");
     write_executable(&spy, STUB_CLIENT_SCRIPT);
-    let told = Command::new(env!("CARGO_BIN_EXE_katazuke-agent"))
-        .args(["mysql", "--run-dir", "/run/here", "--app-dir"])
+    let told = Command::new(crate::tier::katazuke())
+        .args(["agent", "mysql", "--run-dir", "/run/here", "--app-dir"])
         .arg(folder.path())
         .arg("--client")
         .arg(&spy)
@@ -66,8 +66,8 @@ fn missing_client_has_distinct_exit_code() {
     for file in ["user", "password", "database"] {
         std::fs::write(folder.path().join(file), "x").unwrap();
     }
-    let told = Command::new(env!("CARGO_BIN_EXE_katazuke-agent"))
-        .args(["mysql", "--client", "no-such-client", "--app-dir"])
+    let told = Command::new(crate::tier::katazuke())
+        .args(["agent", "mysql", "--client", "no-such-client", "--app-dir"])
         .arg(folder.path())
         .output()
         .unwrap();
@@ -98,8 +98,8 @@ async fn typed_non_ascii_characters_reach_the_server() {
     let cluster = Cluster::start_writable(1).await;
     let instance = &cluster.instances[0];
     let command = format!(
-        "{} mysql --admin --client {} --run-dir {}",
-        env!("CARGO_BIN_EXE_katazuke-agent"),
+        "{} agent mysql --admin --client {} --run-dir {}",
+        crate::tier::katazuke().display(),
         write_real_client(instance).display(),
         instance.path("run").display()
     );
@@ -151,9 +151,9 @@ async fn real_client_uses_selected_account_and_database() {
 }
 
 fn query_current_user(client: &Path, app: &Path, run: &Path, more: &[&str]) -> Output {
-    let mut process = Command::new(env!("CARGO_BIN_EXE_katazuke-agent"))
+    let mut process = Command::new(crate::tier::katazuke())
         .env("LC_ALL", "C")
-        .arg("mysql")
+        .args(["agent", "mysql"])
         .args(more)
         .arg("--client")
         .arg(client)

@@ -37,8 +37,8 @@ impl Primary for AdminClient<'_> {
         }
         let input = self.instance.path("script.sql");
         fs::write(&input, script)?;
-        let output = tokio::process::Command::new(env!("CARGO_BIN_EXE_katazuke-agent"))
-            .args(["mysql", "--admin", "--client"])
+        let output = tokio::process::Command::new(crate::tier::katazuke())
+            .args(["agent", "mysql", "--admin", "--client"])
             .arg(write_wrapper(&self.instance.path(""), "bin/mysql"))
             .arg("--run-dir")
             .arg(self.instance.path("run"))

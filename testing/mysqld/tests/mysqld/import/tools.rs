@@ -9,10 +9,10 @@ use super::programs::{AgentClient, Source};
 use super::{assert_obstacles, import};
 use crate::tier::Cluster;
 
-const SCHEMA: &str = include_str!("../../../../dump/samples/schema.sql");
-const PHPMYADMIN: &str = include_str!("../../../../dump/samples/phpmyadmin.sql");
-const ADMINER: &str = include_str!("../../../../dump/samples/adminer.sql");
-const MARIADB: &str = include_str!("../../../../dump/samples/mariadb-dump.sql");
+const SCHEMA: &str = include_str!("../../../../../crates/dump/samples/schema.sql");
+const PHPMYADMIN: &str = include_str!("../../../../../crates/dump/samples/phpmyadmin.sql");
+const ADMINER: &str = include_str!("../../../../../crates/dump/samples/adminer.sql");
+const MARIADB: &str = include_str!("../../../../../crates/dump/samples/mariadb-dump.sql");
 
 const CONTENT: &str = "SELECT * FROM shop.a ORDER BY id; SELECT * FROM shop.b ORDER BY id;
     SELECT COUNT(*) FROM shop.v;

@@ -511,9 +511,9 @@ async fn image_check_reports_version_and_invalid_settings() {
     let instance = &cluster.instances[0];
     let check = |mysqld, settings| {
         mount(instance, settings);
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_katazuke-agent"));
+        let mut command = std::process::Command::new(crate::tier::katazuke());
         command.args(
-            "check-image --instance=a --cluster-uid=a --server-id=1 --advertise=127.0.0.1"
+            "agent check-image --instance=a --cluster-uid=a --server-id=1 --advertise=127.0.0.1"
                 .split(' '),
         );
         for (flag, path) in [

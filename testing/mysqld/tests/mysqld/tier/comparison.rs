@@ -23,12 +23,8 @@ impl Cluster {
     /// Runs `agent compare --instances`, and returns its exit code and output.
     pub async fn compare_instances(&self, ordinal: usize) -> (i32, String) {
         let instance = &self.instances[ordinal];
-        let katazuke = instance.katazuke_binary.as_deref();
-        let program = katazuke.unwrap_or(env!("CARGO_BIN_EXE_katazuke-agent"));
-        let mut command = tokio::process::Command::new(program);
-        command
-            .args(katazuke.map(|_| "agent"))
-            .args(["compare", "--instances", "--run-dir"]);
+        let mut command = tokio::process::Command::new(instance.program());
+        command.args(["agent", "compare", "--instances", "--run-dir"]);
         let output = command
             .arg(instance.path("run"))
             .kill_on_drop(true)

@@ -288,8 +288,7 @@ async fn a_recovery_key_reads_full_size_pieces_with_and_without_katazuke() {
 fn find_predecessor(backups: &Backups) -> JobResult {
     let result = backups.path("result");
     fs::write(&result, "").unwrap();
-    let binary = Path::new(env!("CARGO_BIN_EXE_katazuke-agent")).with_file_name("katazuke");
-    let mut command = Process::new(binary);
+    let mut command = Process::new(crate::tier::katazuke());
     command
         .args(["backup", "find-predecessor"])
         .args(&backups.store);

@@ -49,7 +49,7 @@ async fn restart(standby: &mut Cluster) {
 
 /// Runs the command, and returns its exit code and its output or error.
 fn preflight(source: &Source, input: &str, arguments: &str) -> (i32, String) {
-    let mut child = Process::new(env!("CARGO_BIN_EXE_katazuke-agent"))
+    let mut child = Process::new(crate::tier::katazuke())
         .args(["preflight", "--host=127.0.0.1", "--user=copier"])
         .arg(format!("--port={}", source.port))
         .args(arguments.split(' '))
