@@ -3,5 +3,3 @@
 pub mod bench;
 pub mod dist;
 pub mod generate;
-pub mod mutants;
-pub mod tidy;

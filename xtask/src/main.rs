@@ -7,9 +7,16 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use testbed::host::format_error_chain;
 
+/// The tasks of testing/checks.
+const CHECKS: &str = "\
+Checks:
+  tidy     Check style, dependencies and links
+  sim      Simulate the failover logic with seeded faults
+  mutants  Check that the simulator detects each disabled safety rule";
+
 /// Development tasks for Katazuke.
 #[derive(Debug, Parser)]
-#[command(name = "cargo xtask")]
+#[command(name = "cargo xtask", after_help = CHECKS)]
 struct Arguments {
     #[command(subcommand)]
     task: Task,
@@ -27,14 +34,8 @@ enum Task {
     /// Install and download what test tiers need; run by `test`.
     #[command(hide = true)]
     Fetch(commands::fetch::Arguments),
-    /// Simulate the failover logic with seeded MySQL, Kubernetes and network faults.
-    Sim(commands::sim::Arguments),
-    /// Disable each safety rule in turn and check that the simulator detects it.
-    Mutants(commands::mutants::Arguments),
     /// Kill the operator before and after every one of its calls.
     Crashes(commands::crashes::Arguments),
-    /// Check style, dependencies, links and generated files.
-    Tidy,
     /// Regenerate manifests and reference pages.
     Generate(commands::generate::Arguments),
     /// Build the release artifacts: image, Helm chart, manifests and kubectl plugin.
@@ -65,8 +66,6 @@ fn main() -> ExitCode {
         Task::Image(arguments) => commands::image::run(&arguments),
         Task::Test(arguments) => runner::run(&arguments).map_err(Into::into),
         Task::Fetch(arguments) => commands::fetch::run(&arguments),
-        Task::Sim(arguments) => Ok(commands::sim::run(&arguments)),
-        Task::Mutants(arguments) => commands::mutants::run(&arguments),
         Task::Crashes(arguments) => commands::crashes::run(&arguments),
         Task::Generate(arguments) => commands::generate::run(&arguments),
         Task::Dist(options) => commands::dist::run(&options),
@@ -74,7 +73,6 @@ fn main() -> ExitCode {
         Task::E2e(arguments) => commands::e2e::run(&arguments),
         Task::Soak(arguments) => commands::soak::run(&arguments),
         Task::Bench(arguments) => commands::bench::run(&arguments),
-        Task::Tidy => commands::tidy::run(),
         Task::Workload(command) => commands::workload::run(command),
         Task::StaleApi(arguments) => commands::stale_api::run(&arguments),
         Task::Latency => commands::cluster::latency(),

@@ -2,8 +2,10 @@
 
 pub mod cgroup;
 pub mod cgroup_v2;
+pub mod source_edit;
 pub mod terminal;
 
+mod alerts;
 mod cargo;
 mod conda;
 mod error;
@@ -20,6 +22,7 @@ mod python;
 mod run;
 mod sudo;
 
+pub use alerts::alerts;
 pub use cargo::cargo_command;
 pub use conda::{conda_environment, conda_mysql, conda_mysql_packages, has_micromamba};
 pub use error::{HostError, MICROMAMBA_INSTALLATION, format_error_chain};

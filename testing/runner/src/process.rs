@@ -40,15 +40,24 @@ pub fn cargo(arguments: &str) -> Command {
     in_project(cargo_command(), arguments)
 }
 
-/// Builds xtask first, so that the time limit of the command need not allow for that.
+/// The program that has the task which `arguments` begin with.
+pub fn program_of(arguments: &str) -> &'static str {
+    match arguments.split(' ').next() {
+        Some("tidy" | "sim" | "mutants") => "checks",
+        _ => "xtask",
+    }
+}
+
+/// Builds the task first, so that the time limit of the command need not allow for that.
 pub(crate) fn xtask(arguments: &str) -> Result<Command, StepError> {
-    run_with_timeout(&mut cargo("build --bin xtask"), BUILD_TIMEOUT_MINUTES)?;
+    let mut build = cargo("build --bin");
+    run_with_timeout(build.arg(program_of(arguments)), BUILD_TIMEOUT_MINUTES)?;
     built_xtask(arguments)
 }
 
 /// The most recent build, which Cargo puts beside the launcher.
 pub(crate) fn built_xtask(arguments: &str) -> Result<Command, StepError> {
-    let program = current_executable()?.with_file_name("xtask");
+    let program = current_executable()?.with_file_name(program_of(arguments));
     let mut command = in_project(Command::new(program), arguments);
     command.env("PATH", host::search_path());
     Ok(command)

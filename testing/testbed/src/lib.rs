@@ -8,9 +8,8 @@ pub mod image;
 pub mod object_store;
 pub mod profile;
 pub mod prometheus;
-pub mod source_edit;
 pub mod stale_api;
 pub mod tools;
 pub mod workload;
 
-pub use host::{self, terminal};
+pub use host::{self, source_edit, terminal};

@@ -10,11 +10,8 @@ pub(crate) mod e2e;
 pub(crate) mod fetch;
 pub(crate) mod generate;
 pub(crate) mod image;
-pub(crate) mod mutants;
-pub(crate) mod sim;
 pub(crate) mod soak;
 pub(crate) mod stale_api;
-pub(crate) mod tidy;
 pub(crate) mod workload;
 
 /// A task's exit code, or an error to print.

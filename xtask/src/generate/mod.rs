@@ -1,4 +1,4 @@
-//! Generates manifests and reference pages from the code. Tidy fails if they are out of date.
+//! Generates manifests and reference pages from the code. A test fails if they are out of date.
 
 mod chart;
 mod kustomize;
@@ -137,4 +137,13 @@ fn stale_files(root: &Path) -> Result<Vec<GeneratedFile>, GenerateError> {
         !std::fs::read_to_string(root.join(&file.path)).is_ok_and(|text| text == file.text)
     };
     Ok(files.into_iter().filter(differs).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn generated_files_are_up_to_date() {
+        let stale = super::stale_paths(&testbed::host::project_root()).unwrap();
+        assert!(stale.is_empty(), "run `cargo xtask generate`: {stale:?}");
+    }
 }

@@ -6,7 +6,8 @@ use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
 use testbed::cluster::LinkCut;
 use testbed::harness::{AgentPasswordWatcher, Signal, extract_approval, pod_address};
-use testbed::prometheus::{RULES, alerts};
+use testbed::host::alerts;
+use testbed::prometheus::RULES;
 use testbed::terminal::Terminal;
 
 /// About 3% of the volume: low enough to alert, but writes still succeed.

@@ -1,5 +1,5 @@
 //! The entry point of `cargo xtask`. It compiles much faster than xtask, so it runs `test` itself
-//! and checks the prerequisites of the demo. xtask handles the other tasks.
+//! and checks the prerequisites of the demo. xtask and `checks` handle the other tasks.
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
@@ -10,6 +10,7 @@ use host::{
     HostError, Needs, Progress, cargo_command, check_platform, check_prerequisites,
     ensure_packages, format_command, format_error_chain, local_kube, start,
 };
+use runner::process::program_of;
 use runner::warn_about_disk_space;
 
 /// The peak disk use of a first run (docs/performance.md), rounded up.
@@ -38,8 +39,8 @@ fn launch(arguments: &[OsString]) -> Result<ExitCode, Box<dyn std::error::Error>
             return Ok(ExitCode::FAILURE);
         }
     }
-    let mut run = cargo("run");
-    // xtask replaces this process, and so receives its signals.
+    let mut run = cargo("run", task.unwrap_or_default());
+    // The task replaces this process, and so receives its signals.
     let source = run.arg("--").args(arguments).exec();
     let command = format_command(&run);
     Err(HostError::Start { command, source }.into())
@@ -62,7 +63,7 @@ fn needs_of(arguments: &[OsString]) -> Option<Needs> {
 
 /// Installs the local cluster's programs while xtask compiles. Returns whether it compiled.
 fn build_and_install() -> Result<bool, HostError> {
-    let mut build = start(&mut cargo("build"))?;
+    let mut build = start(&mut cargo("build", "demo"))?;
     let progress = Progress::stderr();
     // Go comes first: if it cannot be installed, no Debian package has been added in vain.
     let installed = local_kube(&progress).and_then(|_| ensure_packages(&progress));
@@ -74,9 +75,9 @@ fn build_and_install() -> Result<bool, HostError> {
     installed.map(|()| has_compiled)
 }
 
-fn cargo(subcommand: &str) -> Command {
+fn cargo(subcommand: &str, task: &str) -> Command {
     let mut cargo = cargo_command();
-    cargo.args([subcommand, "--bin", "xtask"]);
+    cargo.args([subcommand, "--bin", program_of(task)]);
     cargo
 }
 

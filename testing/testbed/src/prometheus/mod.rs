@@ -8,8 +8,6 @@ mod fake_exporter;
 mod server;
 mod time_scale;
 
-use std::collections::BTreeSet;
-
 pub use binaries::{PrometheusBinaries, ensure_binaries};
 pub use dashboard::{DashboardQuery, queries};
 pub use error::PrometheusError;
@@ -21,11 +19,3 @@ pub use time_scale::accelerate_rules;
 pub const RULES: &str = include_str!("../../../../monitoring/rules.yaml");
 /// The dashboard, as Grafana imports it.
 pub const DASHBOARD: &str = include_str!("../../../../monitoring/dashboard.json");
-
-/// The names of the alerts in a file of rules.
-pub fn alerts(rules: &str) -> BTreeSet<&str> {
-    let lines = rules.lines().map(str::trim);
-    lines
-        .filter_map(|line| line.strip_prefix("- alert: "))
-        .collect()
-}

@@ -7,16 +7,16 @@ mod workspace;
 
 use std::path::{Path, PathBuf};
 
-pub use list::{MUTANTS_FILE, Mutant, MutantListError, parse};
-pub use search::{Counterexample, MutantOutcome};
+pub(crate) use list::{MUTANTS_FILE, Mutant, MutantListError, parse};
+pub(crate) use search::MutantOutcome;
 
-use testbed::host::{HostError, project_root, read};
-use testbed::terminal::{Table, Terminal};
+use host::terminal::{Table, Terminal};
+use host::{HostError, project_root, read};
 use workspace::ScratchWorkspace;
 
 /// The mutants could not be run.
 #[derive(Debug, thiserror::Error)]
-pub enum MutantsError {
+pub(crate) enum MutantsError {
     #[error(transparent)]
     List(#[from] MutantListError),
     #[error(transparent)]
@@ -34,29 +34,29 @@ pub enum MutantsError {
 
 /// The result and duration of one mutant.
 #[derive(Debug, Clone)]
-pub struct MutantReport {
-    pub mutant: Mutant,
+pub(crate) struct MutantReport {
+    pub(crate) mutant: Mutant,
     /// What became of it.
-    pub verdict: MutantOutcome,
+    pub(crate) verdict: MutantOutcome,
     /// Whether the core tests detect the mutant, if they were run.
-    pub core_tests: Option<bool>,
+    pub(crate) core_tests: Option<bool>,
     /// How long it took.
-    pub seconds: f64,
+    pub(crate) seconds: f64,
 }
 
 /// Options for [`run_mutants`].
 #[derive(Debug, Clone, Default)]
-pub struct MutantOptions {
+pub(crate) struct MutantOptions {
     /// Only these; all, if none is named.
-    pub names: Vec<String>,
+    pub(crate) names: Vec<String>,
     /// Whether the core's own tests are asked, too.
-    pub core_tests: bool,
+    pub(crate) core_tests: bool,
     /// Threads for the seeds.
-    pub threads: u64,
+    pub(crate) threads: u64,
 }
 
 /// Runs the mutants of the list, one after the other.
-pub fn run_mutants(wanted: &MutantOptions) -> Result<Vec<MutantReport>, MutantsError> {
+pub(crate) fn run_mutants(wanted: &MutantOptions) -> Result<Vec<MutantReport>, MutantsError> {
     let mutants = select_mutants(
         parse(&read(&project_root().join(MUTANTS_FILE))?)?,
         &wanted.names,
@@ -113,7 +113,7 @@ fn run_mutant(
 }
 
 /// Whether every mutant was caught, except those marked as `missed`.
-pub fn all_caught(lines: &[MutantReport]) -> bool {
+pub(crate) fn all_caught(lines: &[MutantReport]) -> bool {
     !lines.is_empty() && lines.iter().all(is_as_expected)
 }
 
@@ -126,7 +126,7 @@ fn is_as_expected(line: &MutantReport) -> bool {
 }
 
 /// The result table, and notes on missed mutants and unexpected outcomes.
-pub fn table(lines: &[MutantReport]) -> (Table, Vec<String>) {
+pub(crate) fn table(lines: &[MutantReport]) -> (Table, Vec<String>) {
     let mut table = Table::new(&[
         "mutant",
         "rule",

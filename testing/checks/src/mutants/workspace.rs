@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use super::MutantsError;
 use super::list::Mutant;
-use testbed::host::{create_folder, project_root, read, run, write};
+use host::{create_folder, project_root, read, run, write};
 
 /// The simulator, its workspace dependencies and those of core's tests.
 const CRATES: [&str; 6] = [
@@ -41,7 +41,7 @@ impl ScratchWorkspace {
         for path in list_files_recursively(&copy.tree())? {
             let known = path.strip_prefix(copy.tree()).unwrap_or(&path);
             if !copy.originals.contains_key(&*known.to_string_lossy()) {
-                testbed::host::remove_file(&path)?;
+                host::remove_file(&path)?;
             }
         }
         for (file, text) in &copy.originals {
@@ -85,7 +85,7 @@ impl ScratchWorkspace {
     }
 
     fn cargo(&self) -> Command {
-        let mut command = testbed::host::cargo_command();
+        let mut command = host::cargo_command();
         command
             .current_dir(self.tree())
             .env("CARGO_TARGET_DIR", self.folder.join("target"))
@@ -124,7 +124,7 @@ impl ScratchWorkspace {
     pub(super) fn core_tests_fail(&self) -> bool {
         let mut command = self.cargo();
         command.args(["test", "--offline", "--quiet", "-p", "katazuke-core"]);
-        !testbed::host::succeeds(&mut command)
+        !host::succeeds(&mut command)
     }
 }
 

@@ -1,46 +1,46 @@
 //! Parses `testing/sim/mutants.yaml`. Each edit must match the source exactly once, ignoring
 //! whitespace so that it survives reformatting.
 
+use host::source_edit::SourceEdit;
 use serde::Deserialize;
-use testbed::source_edit::SourceEdit;
 
 /// The path of the mutant list, relative to the repository root.
-pub const MUTANTS_FILE: &str = "testing/sim/mutants.yaml";
+pub(crate) const MUTANTS_FILE: &str = "testing/sim/mutants.yaml";
 
 /// Source edits that disable one safety rule.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Mutant {
+pub(crate) struct Mutant {
     /// A word for it.
-    pub name: String,
+    pub(crate) name: String,
     /// The rule that it breaks, as docs/internals/clustering.md names it.
-    pub rule: String,
+    pub(crate) rule: String,
     /// What is different.
-    pub what: String,
+    pub(crate) what: String,
     /// The changes, all at once.
-    pub edits: Vec<SourceEdit>,
+    pub(crate) edits: Vec<SourceEdit>,
     /// Worlds of this size only.
-    pub replicas: Option<u32>,
+    pub(crate) replicas: Option<u32>,
     /// Worlds of this level only.
-    pub acknowledge: Option<String>,
+    pub(crate) acknowledge: Option<String>,
     /// This row of faults in every world (testing/sim/src/fault_sequences.rs).
-    pub story: Option<u32>,
+    pub(crate) story: Option<u32>,
     /// So many seeds at most.
     #[serde(default)]
-    pub seeds: u64,
+    pub(crate) seeds: u64,
     /// Not seeds, but every state of the small world with so many faults, late
     /// actions, stale looks, writes and requests.
-    pub exhaust: Option<[u8; 5]>,
+    pub(crate) exhaust: Option<[u8; 5]>,
     /// The invariants that it may be caught by; any, if none is named.
     #[serde(default)]
-    pub breaks: Vec<String>,
+    pub(crate) breaks: Vec<String>,
     /// The reason why this mutant is expected to go undetected.
-    pub missed: Option<String>,
+    pub(crate) missed: Option<String>,
 }
 
 /// The mutant list is invalid.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-pub enum MutantListError {
+pub(crate) enum MutantListError {
     #[error("failed to parse {MUTANTS_FILE}: {0}")]
     Syntax(String),
     #[error("{MUTANTS_FILE}: mutant `{name}`: {what}")]
@@ -48,7 +48,7 @@ pub enum MutantListError {
 }
 
 /// Reads the list.
-pub fn parse(text: &str) -> Result<Vec<Mutant>, MutantListError> {
+pub(crate) fn parse(text: &str) -> Result<Vec<Mutant>, MutantListError> {
     let mutants: Vec<Mutant> = serde_yaml_ng::from_str(text)
         .map_err(|error| MutantListError::Syntax(error.to_string()))?;
     for (number, mutant) in mutants.iter().enumerate() {
@@ -68,7 +68,7 @@ pub fn parse(text: &str) -> Result<Vec<Mutant>, MutantListError> {
 
 impl Mutant {
     /// Applies the edits in order and returns the path and new content of each changed file.
-    pub fn apply(
+    pub(crate) fn apply(
         &self,
         read: impl Fn(&str) -> Option<String>,
     ) -> Result<Vec<(String, String)>, MutantListError> {

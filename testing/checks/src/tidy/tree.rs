@@ -6,16 +6,16 @@ use std::process::Command;
 
 /// A text file of the tree.
 #[derive(Debug, Clone)]
-pub struct File {
+pub(crate) struct File {
     /// The path relative to the repository root.
-    pub path: PathBuf,
+    pub(crate) path: PathBuf,
     /// The file content.
-    pub text: String,
+    pub(crate) text: String,
 }
 
 impl File {
     /// Lines with their numbers, from 1.
-    pub fn lines(&self) -> impl Iterator<Item = (usize, &str)> {
+    pub(crate) fn lines(&self) -> impl Iterator<Item = (usize, &str)> {
         self.text
             .lines()
             .enumerate()
@@ -23,12 +23,12 @@ impl File {
     }
 
     /// Whether it is Rust.
-    pub fn is_rust(&self) -> bool {
+    pub(crate) fn is_rust(&self) -> bool {
         self.has_extension("rs")
     }
 
     /// Whether it is Markdown.
-    pub fn is_markdown(&self) -> bool {
+    pub(crate) fn is_markdown(&self) -> bool {
         self.has_extension("md")
     }
 
@@ -39,7 +39,7 @@ impl File {
 
 /// The source tree could not be read.
 #[derive(Debug, thiserror::Error)]
-pub enum TreeError {
+pub(crate) enum TreeError {
     #[error("`git ls-files` failed in {root}: {said}")]
     Git { root: PathBuf, said: String },
     #[error("{path} is missing")]
@@ -53,14 +53,14 @@ pub enum TreeError {
 
 /// All text files, by path.
 #[derive(Debug, Clone, Default)]
-pub struct SourceTree {
+pub(crate) struct SourceTree {
     files: BTreeMap<PathBuf, File>,
     others: Vec<PathBuf>,
 }
 
 impl SourceTree {
     /// Reads tracked files and untracked files that are not ignored.
-    pub fn read(root: &Path) -> Result<Self, TreeError> {
+    pub(crate) fn read(root: &Path) -> Result<Self, TreeError> {
         let mut tree = Self::default();
         for path in list(root)? {
             let full = root.join(&path);
@@ -81,7 +81,7 @@ impl SourceTree {
     }
 
     /// Adds a text file.
-    pub fn add(&mut self, path: impl Into<PathBuf>, text: impl Into<String>) {
+    pub(crate) fn add(&mut self, path: impl Into<PathBuf>, text: impl Into<String>) {
         let path = path.into();
         self.files.insert(
             path.clone(),
@@ -93,12 +93,12 @@ impl SourceTree {
     }
 
     /// Every text file, in order.
-    pub fn text_files(&self) -> impl Iterator<Item = &File> {
+    pub(crate) fn text_files(&self) -> impl Iterator<Item = &File> {
         self.files.values()
     }
 
     /// One file's text.
-    pub fn text(&self, path: &Path) -> Result<&str, TreeError> {
+    pub(crate) fn text(&self, path: &Path) -> Result<&str, TreeError> {
         match self.files.get(path) {
             Some(file) => Ok(&file.text),
             None => Err(TreeError::Missing {
@@ -108,7 +108,7 @@ impl SourceTree {
     }
 
     /// Whether a file or a folder of this name is in the tree.
-    pub fn contains(&self, path: &Path) -> bool {
+    pub(crate) fn contains(&self, path: &Path) -> bool {
         let below = |file: &PathBuf| file.starts_with(path);
         path == Path::new("") || self.files.keys().any(below) || self.others.iter().any(below)
     }
@@ -123,7 +123,7 @@ fn list(root: &Path) -> Result<Vec<PathBuf>, TreeError> {
     // A source archive has no repository. An empty one lets Git apply .gitignore to its files.
     let empty = tempfile::tempdir().map_err(|error| failed(error.to_string()))?;
     if !root.join(".git").exists() {
-        testbed::host::run(Command::new("git").arg("init").arg(empty.path()))
+        host::run(Command::new("git").arg("init").arg(empty.path()))
             .map_err(|error| failed(error.to_string()))?;
         git.env("GIT_DIR", empty.path().join(".git"))
             .env("GIT_WORK_TREE", root);

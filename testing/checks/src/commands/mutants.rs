@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use xtask::mutants::{MutantOptions, all_caught, run_mutants, table};
+use crate::mutants::{MutantOptions, all_caught, run_mutants, table};
 
 use super::TaskResult;
 

@@ -15,17 +15,17 @@ mod tree;
 
 use std::path::{Path, PathBuf};
 
-pub use tree::{SourceTree, TreeError};
+pub(crate) use tree::{SourceTree, TreeError};
 
 /// A rule violation and its location.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Finding {
+pub(crate) struct Finding {
     /// The file, from the top of the tree.
-    pub path: PathBuf,
+    pub(crate) path: PathBuf,
     /// The line, when there is one.
-    pub line: Option<usize>,
+    pub(crate) line: Option<usize>,
     /// A sentence.
-    pub what: String,
+    pub(crate) what: String,
 }
 
 impl Finding {
@@ -49,17 +49,15 @@ impl std::fmt::Display for Finding {
 
 /// The checks could not be run.
 #[derive(Debug, thiserror::Error)]
-pub enum TidyError {
+pub(crate) enum TidyError {
     #[error("failed to read the tree")]
     Tree(#[from] TreeError),
-    #[error("failed to check the generated files")]
-    Generate(#[from] crate::generate::GenerateError),
     #[error("`cargo metadata` failed")]
     Metadata(#[from] cargo_metadata::Error),
 }
 
 /// Runs all checks on the repository at `root`.
-pub fn tidy(root: &Path) -> Result<Vec<Finding>, TidyError> {
+pub(crate) fn tidy(root: &Path) -> Result<Vec<Finding>, TidyError> {
     let tree = SourceTree::read(root)?;
     let metadata = cargo_metadata::MetadataCommand::new()
         .manifest_path(root.join("Cargo.toml"))
@@ -80,12 +78,6 @@ pub fn tidy(root: &Path) -> Result<Vec<Finding>, TidyError> {
     findings.extend(exceptions::find_unused(&tree));
     findings.extend(mutants::find_outdated(&tree));
     findings.extend(runbooks::check(&tree)?);
-    let stale = crate::generate::stale_paths(root)?;
-    findings.extend(
-        stale
-            .iter()
-            .map(|path| Finding::new(path, None, "is out of date; run `cargo xtask generate`")),
-    );
     findings.sort();
     Ok(findings)
 }

@@ -46,7 +46,7 @@ pub(super) fn allows_sleep(path: &Path) -> bool {
 
 /// Reports exceptions that are no longer needed.
 pub(super) fn find_unused(tree: &SourceTree) -> Vec<Finding> {
-    let this = Path::new("xtask/src/tidy/exceptions.rs");
+    let this = Path::new("testing/checks/src/tidy/exceptions.rs");
     let sleeping = SLEEPING_TESTS.iter().filter(|(file, _)| {
         !tree
             .text(Path::new(file))

@@ -31,8 +31,7 @@ pub(super) fn check(file: &File) -> Vec<Finding> {
             findings.extend(ambiguous_name(&command).map(|name| {
                 let what = format!(
                     "`{name}` can resolve to another operator's kind; write the plural name \
-                     followed by `.{}`",
-                    api::GROUP
+                     followed by `.mysql.katazuke.dev`"
                 );
                 Finding::new(&file.path, Some(index + 1), what)
             }));

@@ -2,12 +2,12 @@
 
 use std::process::ExitCode;
 
-use testbed::host::project_root;
+use host::project_root;
 
 use super::TaskResult;
 
 pub(crate) fn run() -> TaskResult {
-    let findings = xtask::tidy::tidy(&project_root())?;
+    let findings = crate::tidy::tidy(&project_root())?;
     for finding in &findings {
         println!("{finding}");
     }

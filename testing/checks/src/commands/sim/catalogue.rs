@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
+use host::terminal::Table;
 use sim::{Scenario, ScenarioReport, UNMODELED_FAULTS, scenarios};
-use testbed::terminal::Table;
 
 /// Seeds per scenario. They vary timing, latency and clients.
 const SEEDS: u64 = 12;

@@ -6,29 +6,29 @@ use std::process::Command;
 
 use super::MutantsError;
 use super::list::Mutant;
-use testbed::host::{command_killed_with_parent, run, write};
+use host::{command_killed_with_parent, run, write};
 
 /// A mutant can make the simulation loop forever.
 const TIMEOUT_SECONDS: &str = "300";
 
 /// A counterexample.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Counterexample {
+pub(crate) struct Counterexample {
     /// The invariant.
-    pub broken: String,
+    pub(crate) broken: String,
     /// The first seed.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// Faults that are left of it.
-    pub faults: u64,
+    pub(crate) faults: u64,
     /// Events from the first of them on.
-    pub events: u64,
+    pub(crate) events: u64,
     /// Lines of its trace.
-    pub lines: u64,
+    pub(crate) lines: u64,
 }
 
 /// The result of testing a mutant.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum MutantOutcome {
+pub(crate) enum MutantOutcome {
     /// An invariant broke.
     Caught(Counterexample),
     /// None did that counts.

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::Finding;
 use super::tree::{SourceTree, TreeError};
-use testbed::prometheus::alerts;
+use host::alerts;
 
 const RULES: &str = "monitoring/rules.yaml";
 const DASHBOARD: &str = "monitoring/dashboard.json";
