@@ -2,12 +2,12 @@
 
 use std::{io, path::Path};
 
+use session::code::ER_ACCESS_DENIED_ERROR;
 use wire::backup::Problem;
 
 use crate::util::shorten;
 
 const MESSAGE_BYTES_MAX: usize = 1500;
-const ER_ACCESS_DENIED: u16 = 1045;
 
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
@@ -66,12 +66,10 @@ impl BackupError {
 
     /// MySQL's error number, if the server rejected a statement.
     pub(crate) fn server_code(&self) -> Option<u16> {
-        if let Self::Sql { source, .. } = self
-            && let mysql_async::Error::Server(error) = source.as_ref()
-        {
-            return Some(error.code);
-        }
-        None
+        let Self::Sql { source, .. } = self else {
+            return None;
+        };
+        session::rejection(source).map(|it| it.code)
     }
 
     /// Whether a retry would fail in the same way.
@@ -103,7 +101,7 @@ impl BackupError {
             ),
             Self::Unrestorable(_) => ("TargetUnreachable", ""),
             Self::Inexact(_) => (wire::backup::RESTORE_INEXACT, ""),
-            Self::Sql { .. } if self.server_code() == Some(ER_ACCESS_DENIED) => (
+            Self::Sql { .. } if self.server_code() == Some(ER_ACCESS_DENIED_ERROR) => (
                 "BackupAccountRejected",
                 ". Pods that an older operator created have no backup account. Recreate them \
                  with a rolling restart (docs/guide/upgrade.md)",

@@ -1,11 +1,11 @@
 //! Connects to a cluster's instances with the backup account.
 
-use std::{fmt, future::Future, path::Path, str::FromStr, time::Duration};
+use std::{fmt, io, path::Path, str::FromStr, time::Duration};
 
 use gtid::GtidSet;
 use jiff::{SignedDuration, Timestamp};
 use mysql_async::{ClientIdentity, Conn, OptsBuilder, Row, SslOpts, prelude::Queryable};
-use tokio::time::timeout;
+use session::{Columns, code::ER_SPECIFIC_ACCESS_DENIED_ERROR, within};
 use wire::{
     backup::{BACKUP_USER, STANDBY_LOCK, SUPERSEDED_LOCK},
     layout,
@@ -22,7 +22,6 @@ const STATE_QUERY: &str = "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_T
      @@server_uuid, @@version, @@global.gtid_executed, @@global.gtid_purged LIMIT 1";
 const ACCESS_QUERY: &str =
     "SELECT @@global.read_only, @@global.offline_mode, @@global.replica_net_timeout LIMIT 1";
-const ER_SPECIFIC_ACCESS_DENIED: u16 = 1227;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Address {
@@ -177,7 +176,7 @@ async fn is_locked(connection: &mut Conn, name: &str) -> Result<bool, mysql_asyn
 async fn query_channels(connection: &mut Conn) -> Result<Option<Vec<Row>>, mysql_async::Error> {
     match connection.query("SHOW REPLICA STATUS").await {
         Ok(channels) => Ok(Some(channels)),
-        Err(mysql_async::Error::Server(error)) if error.code == ER_SPECIFIC_ACCESS_DENIED => {
+        Err(mysql_async::Error::Server(error)) if error.code == ER_SPECIFIC_ACCESS_DENIED_ERROR => {
             Ok(None)
         }
         Err(error) => Err(error),
@@ -185,19 +184,14 @@ async fn query_channels(connection: &mut Conn) -> Result<Option<Vec<Row>>, mysql
 }
 
 fn parse_source_channel(row: &Row, net_timeout: SignedDuration) -> Option<SourceChannel> {
-    let text = |column| {
-        row.get_opt::<String, _>(column)
-            .and_then(Result::ok)
-            .unwrap_or_default()
-    };
-    if text("Channel_Name") != wire::source::SOURCE_CHANNEL {
+    if !row.has("Channel_Name", wire::source::SOURCE_CHANNEL) {
         return None;
     }
-    let retrieved = text("Retrieved_Gtid_Set").parse().ok();
+    let retrieved = row.text("Retrieved_Gtid_Set").parse().ok();
     Some(SourceChannel {
-        is_connected: text("Replica_IO_Running") == "Yes" && retrieved.is_some(),
+        is_connected: row.has("Replica_IO_Running", "Yes") && retrieved.is_some(),
         position: ["Source_UUID", "Source_Log_File", "Read_Source_Log_Pos"]
-            .map(text)
+            .map(|it| row.text(it))
             .join("/"),
         retrieved: retrieved.unwrap_or_default(),
         net_timeout,
@@ -238,9 +232,10 @@ async fn bounded<T>(
     address: &Address,
     exchange: impl Future<Output = Result<T, mysql_async::Error>>,
 ) -> Result<T, BackupError> {
-    let timed_out = |error| Err(std::io::Error::from(error).into());
-    let result = timeout(QUERY_TIMEOUT, exchange)
-        .await
-        .unwrap_or_else(timed_out);
+    let result = within(QUERY_TIMEOUT, exchange).await;
+    let result = result.map_err(|error| match error {
+        session::Error::Driver(error) => error,
+        session::Error::Timeout(_) => io::Error::from(io::ErrorKind::TimedOut).into(),
+    });
     result.map_err(BackupError::sql(format!("query {address}")))
 }

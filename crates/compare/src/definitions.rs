@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, time::UNIX_EPOCH};
 
+use session::code::{ER_NO_SUCH_USER, ER_VIEW_INVALID};
 use syntax::quote;
 
 use crate::accounts::global_privileges;
@@ -281,8 +282,6 @@ async fn is_printed_alike(servers: &mut Servers, view: &TableName) -> Result<boo
 
 /// Whether the view exists on each server, but refers to something that does not.
 async fn is_broken_everywhere(servers: &mut Servers, view: &TableName) -> Result<bool, Error> {
-    const ER_VIEW_INVALID: u16 = 1356;
-    const ER_NO_SUCH_USER: u16 = 1449;
     let query = format!("SHOW COLUMNS FROM {}", view.quoted());
     for server in servers.all_mut() {
         match server.query(&query).await {

@@ -4,6 +4,7 @@ use std::{fmt, time::Duration};
 
 use gtid::{GtidSet, Uuid};
 use mysql_async::{Conn, Opts, Value, prelude::Queryable};
+use session::code::{self, ER_QUERY_TIMEOUT};
 use syntax::quote;
 use tokio::time::{Instant, timeout};
 
@@ -92,22 +93,20 @@ impl Error {
 
     /// The server's error number.
     pub(crate) fn code(&self) -> Option<u16> {
-        if let Self::Query(_, error) = self
-            && let mysql_async::Error::Server(error) = &**error
-        {
-            return Some(error.code);
-        }
-        None
+        let Self::Query(_, error) = self else {
+            return None;
+        };
+        session::rejection(error).map(|it| it.code)
     }
 
     /// Whether the account may not read a database, table or column.
     pub(crate) fn is_access_denied(&self) -> bool {
-        matches!(self.code(), Some(1044 | 1142 | 1143))
+        self.code().is_some_and(code::is_access_denied)
     }
 
     /// Whether the statement exceeded its time limit.
     pub(crate) fn is_too_slow(&self) -> bool {
-        self.code() == Some(3024)
+        self.code() == Some(ER_QUERY_TIMEOUT)
     }
 }
 
@@ -282,10 +281,11 @@ async fn within<T>(
     limit: Duration,
     response: impl Future<Output = mysql_async::Result<T>>,
 ) -> Result<T, Error> {
-    timeout(limit, response)
-        .await
-        .map_err(|_| Error::Timeout(side))?
-        .map_err(|error| Error::Query(side, error.into()))
+    let result = session::within(limit, response).await;
+    result.map_err(|error| match error {
+        session::Error::Driver(error) => Error::Query(side, error.into()),
+        session::Error::Timeout(_) => Error::Timeout(side),
+    })
 }
 
 /// In `gtid_owned`, each transaction number is followed by `#` and the ID of its thread.

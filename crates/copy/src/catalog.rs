@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use mysql_async::Row;
+use session::{Columns, code, texts};
 use syntax::{quote, system_databases::SYSTEM_DATABASES_SQL};
 
 use crate::changes::digest;
-use crate::connection::{Connection, Error, bytes, texts};
+use crate::connection::{Connection, Error};
 use crate::members::{HAS_UNCLEAR_MEMBERS, read_exact_type};
 use crate::sizes::{TABLE_SIZES_QUERY, table_filter, table_size_query};
 use crate::table::{Column, Table};
@@ -15,8 +16,6 @@ use crate::table::{Column, Table};
 /// The system databases except `mysql`. Tables that users added to `mysql` are copied, because the
 /// source may log changes to them.
 const WITHOUT_TABLES: &str = "('sys', 'performance_schema', 'information_schema')";
-/// The database or the table does not exist.
-const DROPPED: [u16; 2] = [1049, 1146];
 
 #[derive(Default)]
 pub(crate) struct Catalog {
@@ -90,7 +89,7 @@ pub(crate) async fn show_unchanged(
 ) -> Result<Vec<u8>, Error> {
     match show_table(source, &table.name).await {
         Ok(create) if digest(&without_counter(&create)) == table.digest => Ok(create),
-        Err(error) if !error.code().is_some_and(|it| DROPPED.contains(&it)) => Err(error),
+        Err(error) if !error.code().is_some_and(code::is_missing_object) => Err(error),
         Ok(_) | Err(_) => Err(Error::Changed(table.name.clone())),
     }
 }
@@ -107,7 +106,7 @@ pub(crate) fn without_counter(create: &[u8]) -> Vec<u8> {
 pub(crate) async fn show_table(server: &mut Connection, name: &str) -> Result<Vec<u8>, Error> {
     let query = format!("SHOW CREATE TABLE {name}");
     let row = server.query_one(&query).await?;
-    Ok(bytes(&row, 1).unwrap_or_default().to_vec())
+    Ok(row.bytes(1).unwrap_or_default().to_vec())
 }
 
 async fn read_databases(
@@ -405,7 +404,7 @@ async fn read_programs(
 impl Program {
     fn take_definition(&mut self, row: &Row) {
         for (index, column) in row.columns_ref().iter().enumerate() {
-            let value = bytes(row, index).unwrap_or_default();
+            let value = row.bytes(index).unwrap_or_default();
             let text = String::from_utf8_lossy(value);
             match &*column.name_str() {
                 name @ ("sql_mode"

@@ -7,7 +7,9 @@
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use crate::connection::{Connection, Error, bytes, texts};
+use session::{Columns, texts};
+
+use crate::connection::{Connection, Error};
 
 /// Each query returns the name of an object, then its properties. None sorts or opens a table.
 pub(crate) const DEFINITIONS: &[&str] = &[
@@ -76,7 +78,7 @@ async fn read_digests(
     for query in queries {
         let add = |row| {
             let [name] = texts(&row);
-            let values: Vec<_> = (1..row.len()).map(|index| bytes(&row, index)).collect();
+            let values: Vec<_> = (1..row.len()).map(|index| row.bytes(index)).collect();
             // A sum does not depend on the order of the rows.
             let sum = digests.entry(name).or_default();
             *sum = sum.wrapping_add(digest(&values));

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use mysql_async::{Conn, OptsBuilder, Row, Value, prelude::Queryable};
-use tokio::time::timeout;
+use mysql_async::{Conn, OptsBuilder, Row, ServerError, prelude::Queryable};
+use session::within;
 
 use crate::Options;
 
@@ -82,21 +82,16 @@ impl Peer {
         self,
         request: impl Future<Output = mysql_async::Result<T>>,
     ) -> Result<T, Error> {
-        let cause = match timeout(self.patience, request).await {
-            Ok(Ok(value)) => return Ok(value),
-            Ok(Err(mysql_async::Error::Server(mut error))) => {
-                let length = error.message.floor_char_boundary(MESSAGE_BYTES_MAX);
-                error.message.truncate(length);
-                return Err(Error::Rejected {
-                    server: self.name,
-                    code: error.code,
-                    message: error.message,
-                });
+        within(self.patience, request).await.map_err(|error| {
+            let Some(ServerError { code, message, .. }) = error.rejection() else {
+                return Error::Lost(self.name, error.to_string());
+            };
+            Error::Rejected {
+                server: self.name,
+                code: *code,
+                message: message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)].to_owned(),
             }
-            Ok(Err(error)) => error.to_string(),
-            Err(_) => format!("no response within {} s", self.patience.as_secs()),
-        };
-        Err(Error::Lost(self.name, cause))
+        })
     }
 }
 
@@ -165,18 +160,4 @@ impl Connection {
         let row = self.query(statement).await?.pop();
         row.ok_or_else(|| Error::Unexpected(format!("{statement} returned no row")))
     }
-}
-
-/// Returns `None` for `NULL`.
-pub(crate) fn bytes(row: &Row, index: usize) -> Option<&[u8]> {
-    if let Some(Value::Bytes(bytes)) = row.as_ref(index) {
-        Some(bytes)
-    } else {
-        None
-    }
-}
-
-/// The first columns of a row. `NULL` is empty.
-pub fn texts<const N: usize>(row: &Row) -> [String; N] {
-    std::array::from_fn(|index| String::from_utf8_lossy(bytes(row, index).unwrap_or(b"")).into())
 }

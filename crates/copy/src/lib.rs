@@ -26,10 +26,11 @@ mod watchdog;
 use std::collections::BTreeSet;
 
 use mysql_async::OptsBuilder;
+use session::texts;
 
 use catalog::Catalog;
 pub use catalog::Definition;
-pub use connection::{Connection, Error, texts};
+pub use connection::{Connection, Error};
 pub use encoder::RowEncoder;
 pub use members::HAS_UNCLEAR_MEMBERS;
 pub use progress::Progress;

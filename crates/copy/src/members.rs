@@ -1,6 +1,8 @@
 //! Reads the `ENUM` and `SET` members that MySQL does not print exactly.
 
-use crate::connection::{Connection, Error, texts};
+use session::texts;
+
+use crate::connection::{Connection, Error};
 use crate::table::Table;
 
 /// A condition on `information_schema.columns`. MySQL prints a four-byte character as `?`, and

@@ -1,10 +1,10 @@
 //! Creates the source's definitions on the target.
 
+use session::code::{ER_TABLESPACE_MISSING, ER_TABLESPACE_MISSING_WITH_NAME};
+
 use crate::catalog::{Catalog, Database, Program, show_unchanged};
 use crate::connection::{Connection, Error, TARGET_SETTINGS};
 use crate::table::Table;
-
-const ER_TABLESPACE_MISSING: [u16; 2] = [1812, 3510];
 
 pub(crate) async fn create(
     source: &mut Connection,
@@ -59,10 +59,10 @@ async fn create_table(
 ) -> Result<(), Error> {
     target.run(format!("USE {}", table.database)).await?;
     if let Err(error) = target.run(&create).await {
-        if !error
-            .code()
-            .is_some_and(|it| ER_TABLESPACE_MISSING.contains(&it))
-        {
+        if !matches!(
+            error.code(),
+            Some(ER_TABLESPACE_MISSING | ER_TABLESPACE_MISSING_WITH_NAME)
+        ) {
             return Err(error);
         }
         let text = String::from_utf8_lossy(&create);

@@ -10,9 +10,10 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use gtid::GtidSet;
 use mysql_async::{Row, prelude::Queryable};
+use session::texts;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::connection::{Connection, Error, Peer, texts};
+use crate::connection::{Connection, Error, Peer};
 use crate::{Options, Progress};
 
 const PROBE: &str = "SELECT @@global.gtid_executed; \

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 use mysql_async::Row;
+use session::Columns;
 
-use crate::connection::{Error, bytes};
+use crate::connection::Error;
 use crate::json;
 
 /// The amount that one query reads, while it holds the table's metadata lock.
@@ -181,9 +182,9 @@ impl Table {
         let mut values = Vec::new();
         for &index in key {
             let (earlier, column) = (&self.columns[..index], &self.columns[index]);
-            let position = earlier.iter().map(|it| it.result_columns()).sum();
+            let position: usize = earlier.iter().map(|it| it.result_columns()).sum();
             // A primary key has no NULL, and `add_key_part` accepts only types with a literal.
-            let value = bytes(row, position).unwrap_or_default();
+            let value = row.bytes(position).unwrap_or_default();
             let literal = column.key_literal(value).unwrap_or_default();
             values.push((column.name.as_str(), literal));
         }
@@ -209,12 +210,12 @@ impl Table {
             if index > 0 {
                 sql.push(b',');
             }
-            match (bytes(row, index), column.encoding) {
+            match (row.bytes(index), column.encoding) {
                 (None, _) => sql.extend(b"NULL"),
                 (Some(value), Encoding::Number | Encoding::Unsigned) => sql.extend(value),
                 (Some(value), Encoding::Double | Encoding::Bytes) => append_quoted(value, sql),
                 (Some(text), Encoding::Json) => {
-                    let types = bytes(row, index + 1).unwrap_or_default();
+                    let types = row.bytes(index + 1).unwrap_or_default();
                     json::encode(text, types, sql).map_err(|it| column.json_error(it))?;
                 }
             }

@@ -4,6 +4,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use session::code::ER_LOCK_WAIT_TIMEOUT;
 use tokio::{
     sync::Mutex,
     time::{Instant, sleep},
@@ -14,7 +15,6 @@ use crate::connection::{Connection, Error};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(5);
-const ER_LOCK_WAIT_TIMEOUT: u16 = 1205;
 
 /// A reader's metadata lock.
 #[derive(Clone, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use gtid::{Gtid, GtidSet, Interval};
 use mysql_async::OptsBuilder;
-use tokio::time::timeout;
+use session::{code::ER_SOURCE_FATAL_ERROR_READING_BINLOG, within};
 use wire::{MysqlEndpoint, ServerState};
 
 use crate::error::CommandError;
@@ -14,7 +14,6 @@ use crate::sql::{binlog_dump::read_until, quote};
 
 /// The source reads one binary log file up to the end of the clone. Other commands wait meanwhile.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(20);
-const ER_SOURCE_FATAL_ERROR_READING_BINLOG: u16 = 1236;
 
 /// For a server without a replication channel. `within` are the transactions of `source`.
 pub(super) async fn fill(
@@ -78,18 +77,15 @@ async fn logged_before(
         earlier = earlier.union(gtid);
         *gtid == cloned
     });
-    let cause = match timeout(LOOKUP_TIMEOUT, read).await {
-        Ok(Ok(Some(_))) => return Ok(earlier.intersect(gaps)),
+    let cause = match within(LOOKUP_TIMEOUT, read).await {
+        Ok(Some(_)) => return Ok(earlier.intersect(gaps)),
         // An unreadable gap also stops the receiver, which leads to another clone. If only the
         // cloned transaction is purged, the gaps follow it.
-        Ok(Err(mysql_async::Error::Server(error)))
-            if error.code == ER_SOURCE_FATAL_ERROR_READING_BINLOG =>
-        {
+        Err(error) if error.code() == Some(ER_SOURCE_FATAL_ERROR_READING_BINLOG) => {
             return Ok(GtidSet::default());
         }
-        Ok(Ok(None)) => format!("it lacks {cloned}"),
-        Ok(Err(error)) => error.to_string(),
-        Err(_) => format!("no response within {} s", LOOKUP_TIMEOUT.as_secs()),
+        Ok(None) => format!("it lacks {cloned}"),
+        Err(error) => error.to_string(),
     };
     Err(CommandError::Failed(format!(
         "failed to look up the clone's missing GTIDs {gaps} in the primary's binary log: {cause}"

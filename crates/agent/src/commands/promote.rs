@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use gtid::GtidSet;
+use session::column_texts;
 use wire::{CommandOutcome, ServerState};
 
 use crate::error::CommandError;
@@ -15,7 +16,6 @@ use crate::operations::replication::{ensure_receiver_stopped, stop_applier};
 use crate::operations::{CommandSession, peer_accounts, renew_incarnation};
 use crate::sql::accounts::is_replication_user;
 use crate::sql::applier;
-use crate::sql::session::column_texts;
 use crate::util::lock;
 
 const WORKER_PATIENCE: Duration = Duration::from_millis(10);

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use gtid::{GtidSet, Uuid};
+use session::first_text;
 use tokio::time::{Instant, sleep};
 use wire::{CommandOutcome, MysqlEndpoint, ReceiverState, RejectionReason, ServerState, layout};
 
@@ -17,7 +18,6 @@ use crate::operations::{CommandSession, renew_incarnation};
 use crate::options::Options;
 use crate::sql::accounts::own_replication_user;
 use crate::sql::quote;
-use crate::sql::session::first_text;
 
 /// How long to wait for the receiver to connect. A timeout is not an error: the published state
 /// shows the result.

@@ -13,13 +13,15 @@ use std::{
 };
 
 use gtid::{Gtid, GtidSet};
+use mysql_async::Row;
+use session::{Columns, first_text};
 use tokio::time::sleep;
 use wire::{MysqldState, layout};
 
 use crate::error::{CommandError, failed_to};
 use crate::sql::definition_changes::DefinitionChanges;
 use crate::sql::empty_transaction;
-use crate::sql::session::{Session, SqlError, column_text, first_text};
+use crate::sql::session::{Session, SqlError};
 use crate::sql::stored_programs::Statements;
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
@@ -172,7 +174,7 @@ impl Monitor<'_> {
         if self.definitions.take(session).await? {
             let started = Instant::now();
             let rows = session.query_without_timeout(TABLES_QUERY).await?;
-            let name = |row| Some((column_text(row, "db")?, column_text(row, "name")?));
+            let name = |row: &Row| Some((row.optional_text("db")?, row.optional_text("name")?));
             self.tables = rows.iter().filter_map(name).collect();
             interval = interval.max(started.elapsed() * INTERVAL_PER_LIST_DURATION);
         }

@@ -4,16 +4,16 @@
 use std::{sync::Arc, time::Duration};
 
 use mysql_async::{Conn, Error, Row, prelude::Queryable};
+use session::code::{ER_PARSE_ERROR, ER_SPECIFIC_ACCESS_DENIED_ERROR};
 use tokio::time::{sleep, timeout};
 use wire::{MysqlEndpoint, ReceiverState};
 
-use crate::operations::binlog_filter::{self, ER_PARSE_ERROR, OLD_STATUS_QUERY, STATUS_QUERY};
+use crate::operations::binlog_filter::{self, OLD_STATUS_QUERY, STATUS_QUERY};
 use crate::operations::last_server_state;
 use crate::sql::accounts::peer_login;
 use crate::sql::session::STATEMENT_TIMEOUT;
 use crate::state::Agent;
 
-const ER_SPECIFIC_ACCESS_DENIED_ERROR: u16 = 1227;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) async fn monitor_source_filter(agent: Arc<Agent>) {

@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::{fs, process::Command, time::Duration};
 
+use mysql_async::Row;
 use server::time_zones::{self, CONVERTER, ZONEINFO_DIR};
+use session::Columns;
 use sha2::{Digest, Sha256};
 use tokio::time::timeout;
 
 use crate::mysqld::child::ProcessManager;
 use crate::options::Options;
-use crate::sql::session::{Login, Session, SqlError, column_text};
+use crate::sql::session::{Login, Session, SqlError};
 
 const CONVERTER_TIMEOUT: Duration = Duration::from_secs(20);
 const STATEMENT_TIMEOUT: Duration = Duration::from_mins(1);
@@ -65,7 +67,7 @@ impl Rules {
         let version = format!("{NAME_INSERT} VALUES ('{}', @time_zone_id)", self.version);
         let mut loader = Session::open(login.clone()).await?;
         let rows = loader.query(IDS_QUERY).await?;
-        let name_and_id = |row| column_text(row, "name").zip(column_text(row, "id"));
+        let name_and_id = |row: &Row| row.optional_text("name").zip(row.optional_text("id"));
         let ids = rows.iter().filter_map(name_and_id).collect();
         let statements = self.statements_keeping(&ids);
         for statement in start.iter().chain(&statements).chain([&version]) {

@@ -8,6 +8,11 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use mysql_async::{Conn, DriverError, Error, OptsBuilder, prelude::Queryable};
+use session::code::{
+    ER_ACCESS_DENIED_ERROR, ER_BAD_DB_ERROR, ER_CON_COUNT_ERROR, ER_DBACCESS_DENIED_ERROR,
+    ER_HOST_NOT_PRIVILEGED, ER_MUST_CHANGE_PASSWORD, ER_MUST_CHANGE_PASSWORD_LOGIN,
+    ER_NEW_ABORTING_CONNECTION, ER_PLUGIN_IS_NOT_LOADED,
+};
 use tokio::{net::UdpSocket, task::JoinHandle, time::timeout};
 
 use super::credentials::Credentials;
@@ -16,18 +21,6 @@ use crate::options::Options;
 use crate::sql::accounts::kill_connection;
 use crate::sql::app_account::{AppAccount, AppAccounts};
 use crate::sql::session::{Login, STATEMENT_TIMEOUT, Session};
-
-/// Returned before the password is checked.
-pub(crate) const ER_CON_COUNT_ERROR: u16 = 1040;
-pub(crate) const ER_DBACCESS_DENIED_ERROR: u16 = 1044;
-pub(crate) const ER_ACCESS_DENIED_ERROR: u16 = 1045;
-pub(crate) const ER_BAD_DB_ERROR: u16 = 1049;
-const ER_HOST_NOT_PRIVILEGED: u16 = 1130;
-pub(crate) const ER_NEW_ABORTING_CONNECTION: u16 = 1184;
-/// MySQL 8.4 can also return this if no account matches.
-const ER_PLUGIN_IS_NOT_LOADED: u16 = 1524;
-pub(crate) const ER_MUST_CHANGE_PASSWORD: u16 = 1820;
-pub(crate) const ER_MUST_CHANGE_PASSWORD_LOGIN: u16 = 1862;
 
 /// Leaves a command the time for two logins.
 const REPAIR_PATIENCE: Duration = Duration::from_secs(2);

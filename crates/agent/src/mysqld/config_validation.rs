@@ -4,6 +4,7 @@
 use std::{collections::BTreeSet, fs, path::Path, time::Duration};
 
 use server::option_file::OptionFile;
+use session::{Columns, column_texts, first_text};
 use tokio::{sync::Mutex, time::timeout};
 use wire::{ConfigValidationResponse, variables::parse_size};
 
@@ -12,7 +13,7 @@ use super::settings;
 use crate::error::{CommandError, failed_to};
 use crate::options::Options;
 use crate::sql::quote;
-use crate::sql::session::{Login, Session, SqlError, column_text, column_texts, first_text};
+use crate::sql::session::{Login, Session, SqlError};
 
 const VALIDATION_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -165,7 +166,7 @@ async fn first_unknown_name(
     let rows = session.query(list).await?;
     let known: BTreeSet<String> = rows
         .iter()
-        .filter_map(|row| Some(column_text(row, "name")?.to_ascii_lowercase()))
+        .filter_map(|row| Some(row.optional_text("name")?.to_ascii_lowercase()))
         .collect();
     let names = names.iter().copied();
     let mut unknown =
@@ -180,7 +181,7 @@ async fn is_known_time_zone(session: &mut Session, zone: &str) -> Result<bool, S
     let rows = session.query(&converted).await?;
     Ok(rows
         .first()
-        .is_some_and(|row| column_text(row, "value").is_some()))
+        .is_some_and(|row| row.optional_text("value").is_some()))
 }
 
 /// Expands a size such as `16k` to bytes, as the server reports it.

@@ -4,6 +4,7 @@
 use std::{path::Path, process::Command};
 
 use server::{forced, option_file::TIME_ZONE};
+use session::code::ER_WRONG_TYPE_FOR_VAR;
 use wire::{DurabilityLevel, layout, variables::parse_size};
 
 use crate::options::Options;
@@ -165,8 +166,6 @@ pub(crate) fn parse_version(output: &str) -> Option<String> {
     let (_, rest) = output.split_once(" Ver ")?;
     rest.split([' ', '-']).next().map(str::to_owned)
 }
-
-const ER_WRONG_TYPE_FOR_VAR: u16 = 1232;
 
 /// Sets a variable to a value in option file syntax, or to its default. `name` must be a known
 /// variable, not user text.

@@ -6,16 +6,17 @@
 //! waits for running statements, and those are interrupted after a second. If it still fails, the
 //! window is overdue: the server stays offline, and cannot be promoted, until a retry succeeds.
 
+use session::{code::ER_LOCK_WAIT_TIMEOUT, column_texts};
+
 use super::CommandSession;
 use super::replication::stop_applier;
 use crate::error::CommandError;
 use crate::sql::accounts::{from_client_sessions, kill_connection};
 use crate::sql::applier;
-use crate::sql::session::{SqlError, column_texts};
+use crate::sql::session::SqlError;
 use crate::state::running::{AccountWindow, RunningMysqld};
 use crate::util::lock;
 
-const ER_LOCK_WAIT_TIMEOUT: u16 = 1205;
 /// A clone or a former primary has enabled events.
 const RUNNABLE_EVENTS_QUERY: &str = "SELECT 1 FROM information_schema.events \
      WHERE status='ENABLED' AND @@global.event_scheduler='ON' LIMIT 1";

@@ -2,15 +2,15 @@
 //! so nothing in the replication state shows that the replicas lack its rows.
 
 use mysql_async::Row;
+use session::{code::ER_PARSE_ERROR, first_text};
 
 use crate::mysqld::my_cnf;
 use crate::options::Options;
-use crate::sql::session::{Session, SqlError, first_text};
+use crate::sql::session::{Session, SqlError};
 use crate::state::Agent;
 use crate::util::now_seconds;
 use crate::volume::record::{AgentRecord, AgentRecordError, EarlierBinlogFilter};
 
-pub(crate) const ER_PARSE_ERROR: u16 = 1064;
 pub(crate) const STATUS_QUERY: &str = "SHOW BINARY LOG STATUS";
 /// MySQL 8.0 has only the old name.
 pub(crate) const OLD_STATUS_QUERY: &str = "SHOW MASTER STATUS";

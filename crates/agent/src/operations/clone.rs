@@ -7,6 +7,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use gtid::GtidSet;
+use session::Columns;
 use tokio::time::sleep;
 
 use crate::error::{CommandError, failed_to};
@@ -15,7 +16,7 @@ use crate::mysqld::temporary::TemporaryServer;
 use crate::operations::datadir::{ensure_preinitialized_dir, install_datadir};
 use crate::operations::renew_incarnation;
 use crate::sql::quote;
-use crate::sql::session::{Session, column_text};
+use crate::sql::session::Session;
 use crate::state::Agent;
 use crate::state::job_slot::JobSlot;
 use crate::volume::durable;
@@ -155,10 +156,10 @@ async fn watch_progress(job_slot: &JobSlot, session: &mut Session) -> CommandErr
             }
         };
         let Some(row) = rows.first() else { continue };
-        let stage = column_text(row, "stage").unwrap_or_default().to_lowercase();
-        let percent = column_text(row, "percent").and_then(|percent| percent.parse().ok());
+        let stage = row.text("stage").to_lowercase();
+        let percent = row.parse("percent");
         job_slot.set_stage(&format!("cloning: {stage}"), percent);
-        let now = Some((stage, column_text(row, "data")));
+        let now = Some((stage, row.optional_text("data")));
         if now != before {
             before = now;
             last_progress = tokio::time::Instant::now();

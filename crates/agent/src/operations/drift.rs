@@ -1,9 +1,10 @@
 //! Compares the variables that the agent forces with their required values.
 
+use session::Columns;
 use wire::{DurabilityLevel, SettingDrift};
 
 use crate::mysqld::settings::{forced_variables, is_dynamic};
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError};
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
 
@@ -36,7 +37,9 @@ pub(crate) async fn find_drift(
         return Ok(Vec::new());
     };
     let drift = forced.iter().filter_map(|(name, want)| {
-        let have = column_text(row, name).unwrap_or_else(|| "NULL".to_owned());
+        let have = row
+            .optional_text(*name)
+            .unwrap_or_else(|| "NULL".to_owned());
         (*want != have).then(|| SettingDrift {
             name: (*name).to_owned(),
             want: want.clone(),

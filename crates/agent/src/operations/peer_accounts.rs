@@ -3,13 +3,14 @@
 
 use std::time::Duration;
 
+use session::{Columns, first_text};
 use wire::{instance_of_peer, peer_name};
 
 use super::{CommandSession, account_window};
 use crate::error::CommandError;
 use crate::options::Options;
 use crate::sql::accounts::{self, ReplicationAccount};
-use crate::sql::session::{Session, SqlError, column_text, first_text};
+use crate::sql::session::{Session, SqlError};
 use crate::sql::{applier, quote};
 use crate::state::record_store::RecordStore;
 use crate::state::running::RunningMysqld;
@@ -115,8 +116,8 @@ async fn plan_difference(
     let mut statements = Vec::new();
     let mut locked_users = Vec::new();
     for row in context.session.query(&query).await? {
-        let user = column_text(&row, "user").unwrap_or_default();
-        let is_locked = column_text(&row, "locked").as_deref() == Some("Y");
+        let user = row.text("user");
+        let is_locked = row.has("locked", "Y");
         let was_listed = before.iter().any(|peer| peer.user == user);
         if let Some(index) = to_enable.iter().position(|peer| peer.user == user) {
             if was_listed && !is_locked {

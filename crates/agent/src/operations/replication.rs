@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use session::Columns;
 use tokio::time::{Instant, sleep};
 use wire::{ReceiverState, ServerState};
 
@@ -9,7 +10,6 @@ use crate::error::CommandError;
 use crate::operations::CommandSession;
 use crate::sql::accounts::{READER_USER, is_replication_user, kill_connection};
 use crate::sql::applier;
-use crate::sql::session::column_text;
 
 const APPLIER_STOP_TIMEOUT: Duration = Duration::from_secs(4);
 const COORDINATOR_QUERY: &str = "SELECT processlist_id AS id FROM performance_schema.threads \
@@ -32,7 +32,7 @@ pub(crate) async fn release_metadata(context: &mut CommandSession<'_>) -> Result
         is_replication_user("processlist_user")
     );
     let sessions = context.session.query(&query).await?;
-    for id in sessions.iter().filter_map(|row| column_text(row, "id")) {
+    for id in sessions.iter().filter_map(|row| row.optional_text("id")) {
         kill_connection(&mut context.session, &id).await?;
     }
     Ok(())
@@ -97,7 +97,7 @@ pub(crate) async fn stop_applier(context: &mut CommandSession<'_>) -> Result<(),
             }));
         }
         let threads = context.session.query(COORDINATOR_QUERY).await?;
-        for id in threads.iter().filter_map(|row| column_text(row, "id")) {
+        for id in threads.iter().filter_map(|row| row.optional_text("id")) {
             kill_connection(&mut context.session, &id).await?;
         }
         // Leave the CPU to a long rollback.
@@ -111,7 +111,5 @@ pub(crate) async fn is_stopped_on_all_channels(
     thread_column: &str,
 ) -> Result<bool, CommandError> {
     let channels = context.session.query("SHOW REPLICA STATUS").await?;
-    Ok(channels
-        .iter()
-        .all(|row| column_text(row, thread_column).as_deref() == Some("No")))
+    Ok(channels.iter().all(|row| row.has(thread_column, "No")))
 }

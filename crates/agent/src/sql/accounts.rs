@@ -3,10 +3,11 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use session::{code::ER_NO_SUCH_THREAD, column_texts, first_text};
 use sha2::{Digest, Sha256};
 
 use super::quote;
-use super::session::{Session, SqlError, column_texts, first_text};
+use super::session::{Session, SqlError};
 use crate::options::Options;
 use crate::tls::certificate::SubjectPattern;
 
@@ -282,9 +283,8 @@ pub(crate) async fn kill_connection(session: &mut Session, id: &str) -> Result<(
 }
 
 pub(crate) fn ignore_unknown_thread(killed: Result<(), SqlError>) -> Result<(), SqlError> {
-    const NO_SUCH_THREAD: u16 = 1094;
     match killed {
-        Err(error) if error.code() == Some(NO_SUCH_THREAD) => Ok(()),
+        Err(error) if error.code() == Some(ER_NO_SUCH_THREAD) => Ok(()),
         other => other,
     }
 }

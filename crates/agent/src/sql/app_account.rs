@@ -8,11 +8,12 @@
 use std::time::Duration;
 
 use mysql_async::Row;
+use session::Columns;
 use tokio::task::block_in_place;
 use wire::application::Settings;
 
 use super::accounts::{CAN_RETAIN_PASSWORD, IS_APP_ACCOUNT, OWNER_ATTRIBUTE};
-use super::session::{STATEMENT_TIMEOUT, Session, SqlError, column_text};
+use super::session::{STATEMENT_TIMEOUT, Session, SqlError};
 use super::{password_hash, quote};
 
 /// The user attribute with the Unix time at which the old password was retained.
@@ -179,28 +180,26 @@ impl AppAccount {
     }
 
     fn from_row(row: &Row) -> Self {
-        let bytes = |column: &str| row.get_opt(column).and_then(Result::ok).unwrap_or_default();
-        let is_true = |column| column_text(row, column).as_deref() == Some("1");
-        let mark = column_text(row, "mark");
+        let bytes = |column| row.bytes(column).unwrap_or_default().to_vec();
         let mut marks = [Mark::Current, Mark::Retired].into_iter();
         Self {
-            user: column_text(row, "user").unwrap_or_default(),
-            host: column_text(row, "host").unwrap_or_default(),
-            mark: marks.find(|it| mark.as_deref() == Some(it.name())),
-            marked_user: column_text(row, "marked_user"),
-            has_owner: is_true("has_owner"),
-            plugin: column_text(row, "loaded_plugin").unwrap_or_default(),
+            user: row.text("user"),
+            host: row.text("host"),
+            mark: marks.find(|it| row.has("mark", it.name())),
+            marked_user: row.optional_text("marked_user"),
+            has_owner: row.is_true("has_owner"),
+            plugin: row.text("loaded_plugin"),
             primary_hash: bytes("primary_hash"),
             secondary_hash: bytes("secondary_hash"),
-            retained_at_seconds: column_text(row, "retained_at").and_then(|it| it.parse().ok()),
-            can_retain_password: is_true("can_retain"),
-            can_use_database: is_true("can_use_database"),
-            can_expire: is_true("can_expire"),
-            is_expired: is_true("is_expired"),
-            is_locked: is_true("is_locked"),
-            requires_certificate: is_true("requires_certificate"),
-            has_hourly_limit: is_true("has_hourly_limit"),
-            digest: column_text(row, "digest"),
+            retained_at_seconds: row.parse("retained_at"),
+            can_retain_password: row.is_true("can_retain"),
+            can_use_database: row.is_true("can_use_database"),
+            can_expire: row.is_true("can_expire"),
+            is_expired: row.is_true("is_expired"),
+            is_locked: row.is_true("is_locked"),
+            requires_certificate: row.is_true("requires_certificate"),
+            has_hourly_limit: row.is_true("has_hourly_limit"),
+            digest: row.optional_text("digest"),
         }
     }
 

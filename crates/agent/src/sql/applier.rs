@@ -6,12 +6,12 @@ use std::{
     time::Duration,
 };
 
-use mysql_async::Row;
+use session::{Columns, column_texts, first_text};
 
 use super::accounts::{from_client_sessions, kill_connection};
 use super::observe::{QueryTimeout, query_rows};
 use super::quote;
-use super::session::{Session, SqlError, column_text, column_texts, first_text};
+use super::session::{Session, SqlError};
 
 const APPLYING_QUERY: &str = "SELECT applying_transaction AS gtid \
      FROM performance_schema.replication_applier_status_by_worker \
@@ -83,7 +83,7 @@ pub(crate) async fn find_lock_wait(
         return Ok(None);
     }
     let threads = threads.join(",");
-    let mut states = rows.iter().map(|row| text(row, "state"));
+    let mut states = rows.iter().map(|row| row.text("state"));
     let state = states.find(|state| {
         state == FLUSH_WAIT || (state.starts_with("Waiting for ") && state.ends_with(" lock"))
     });
@@ -99,7 +99,7 @@ pub(crate) async fn find_lock_wait(
     if state.is_none() && row_waits.is_empty() {
         return Ok(None);
     }
-    let row_holders = row_waits.iter().map(|row| text(row, "thread"));
+    let row_holders = row_waits.iter().map(|row| row.text("thread"));
     contention.holding.extend(row_holders);
     let mut wait = LockWait {
         state: state.unwrap_or_else(|| ROW_LOCK_WAIT.to_owned()),
@@ -111,12 +111,11 @@ pub(crate) async fn find_lock_wait(
         from_client_sessions()
     );
     for client in &query_rows(session, &query, timeout).await? {
-        let thread = text(client, "thread");
+        let thread = client.text("thread");
         wait.blocks_readers |= contention.queued.contains(&thread)
-            || (wait.state == FLUSH_WAIT && text(client, "state") == FLUSH_WAIT);
+            || (wait.state == FLUSH_WAIT && client.text("state") == FLUSH_WAIT);
         if contention.holding.contains(&thread) {
-            wait.holders
-                .insert(text(client, "id"), text(client, "user"));
+            wait.holders.insert(client.text("id"), client.text("user"));
         }
     }
     Ok(Some(wait))
@@ -133,7 +132,7 @@ pub(crate) async fn find_flush_blockers(
          FROM performance_schema.metadata_locks WHERE object_type='TABLE' AND lock_status='GRANTED'";
     let mut locks = session.query(HOLDERS).await?;
     let using: BTreeSet<String> = column_texts(&locks, "thread");
-    locks.retain(|row| text(row, "type") == "SHARED_READ_ONLY");
+    locks.retain(|row| row.has("type", "SHARED_READ_ONLY"));
     let locking: BTreeSet<String> = column_texts(&locks, "thread");
     let query = format!(
         "SELECT thread_id AS thread, processlist_id AS id, processlist_user AS user, \
@@ -144,11 +143,11 @@ pub(crate) async fn find_flush_blockers(
     );
     let clients = session.query(&query).await?;
     let blockers = clients.iter().filter(|row| {
-        let thread = text(row, "thread");
-        locking.contains(&thread) || (using.contains(&thread) && text(row, "is_older") == "1")
+        let thread = row.text("thread");
+        locking.contains(&thread) || (using.contains(&thread) && row.is_true("is_older"))
     });
     Ok(blockers
-        .map(|row| (text(row, "id"), text(row, "user")))
+        .map(|row| (row.text("id"), row.text("user")))
         .collect())
 }
 
@@ -176,17 +175,17 @@ async fn find_metadata_contention(
         let query = format!(
             "SELECT owner_thread_id AS thread, lock_type AS type, lock_status AS status \
              FROM performance_schema.metadata_locks WHERE {OBJECT}={}",
-            quote::literal(&text(request, "object"))
+            quote::literal(&request.text("object"))
         );
         for other in &query_rows(session, &query, timeout).await? {
-            let threads = match text(other, "status").as_str() {
+            let threads = match other.text("status").as_str() {
                 "PENDING" => &mut contention.queued,
-                "GRANTED" if conflicts(&text(request, "type"), &text(other, "type")) => {
+                "GRANTED" if conflicts(&request.text("type"), &other.text("type")) => {
                     &mut contention.holding
                 }
                 _ => continue,
             };
-            threads.insert(text(other, "thread"));
+            threads.insert(other.text("thread"));
         }
     }
     Ok(contention)
@@ -207,8 +206,4 @@ fn conflicts(first: &str, second: &str) -> bool {
         _ => false,
     };
     excludes(first, second) || excludes(second, first)
-}
-
-fn text(row: &Row, column: &str) -> String {
-    column_text(row, column).unwrap_or_default()
 }

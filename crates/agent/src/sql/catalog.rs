@@ -15,13 +15,7 @@ pub(crate) trait Catalog {
 
     /// Returns the first `N` columns of each row. NULL is empty.
     async fn texts<const N: usize>(&mut self, query: &str) -> Result<Vec<[String; N]>, SqlError> {
-        let text = |row: &Row, index| {
-            let bytes: Option<Vec<u8>> = row.get_opt(index).and_then(Result::ok);
-            String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
-        };
-        let rows = self.rows(query).await?;
-        let columns = |row| std::array::from_fn(|index| text(row, index));
-        Ok(rows.iter().map(columns).collect())
+        Ok(self.rows(query).await?.iter().map(session::texts).collect())
     }
 
     /// Returns the first column of each row.

@@ -4,10 +4,11 @@
 
 use std::time::Duration;
 
+use session::column_texts;
 use tokio::time::{Instant, sleep};
 
 use super::accounts::{ignore_unknown_thread, kill_connection};
-use super::session::{Session, SqlError, column_texts};
+use super::session::{Session, SqlError};
 
 /// Only a dump thread that is blocked in a write takes longer. Its replica reads little and sends
 /// few ACKs, and a fence cannot wait for it. `jobs::semisync::ack_receiver` covers the remaining risk.

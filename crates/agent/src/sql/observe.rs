@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use gtid::GtidSet;
 use mysql_async::Row;
+use session::{Columns, first_text, variables_of};
 use wire::{
     BinlogPosition, ReceiverState, RecordRevision, RelayLogDurability, ReplicationStatus,
     SemiSyncSource, ServerState, source::SOURCE_CHANNEL,
@@ -13,9 +14,7 @@ use wire::{
 use super::accounts::from_client_sessions;
 use super::connection_reserve::Limits;
 use super::lag;
-use super::session::{
-    NO_TIMEOUT, STATEMENT_TIMEOUT, Session, SqlError, column_text, first_text, variables_of,
-};
+use super::session::{NO_TIMEOUT, STATEMENT_TIMEOUT, Session, SqlError};
 use crate::util::lock;
 use crate::volume::live_binlog::LiveBinlog;
 
@@ -122,7 +121,7 @@ pub(super) async fn query_text(
     query_timeout: QueryTimeout,
 ) -> Result<Option<String>, SqlError> {
     let rows = query_rows(session, statement, query_timeout).await?;
-    Ok(rows.first().and_then(|row| row.get_opt(0)?.ok()?))
+    Ok(rows.first().and_then(|row| row.optional_text(0)))
 }
 
 /// Returns the union of retrieved and executed GTIDs. The executed set is read last, because a
@@ -366,7 +365,7 @@ impl<'a> ResultRow<'a> {
     }
 
     fn optional_column(&self, column: &str) -> Option<String> {
-        column_text(self.row, column)
+        self.row.optional_text(column)
     }
 
     fn required_column(&self, column: &str) -> Result<String, SqlError> {
@@ -389,7 +388,7 @@ impl<'a> ResultRow<'a> {
 }
 
 pub(crate) fn is_source_channel(row: &Row) -> bool {
-    column_text(row, "Channel_Name").as_deref() == Some(SOURCE_CHANNEL)
+    row.has("Channel_Name", SOURCE_CHANNEL)
 }
 
 #[cfg(test)]

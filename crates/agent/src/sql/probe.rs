@@ -1,7 +1,9 @@
 //! One cheap statement that shows whether an idle server still responds and whether a full
 //! observation is needed. It reads no status variables, whose cost grows with the sessions.
 
-use super::session::{Session, SqlError, column_text};
+use session::Columns;
+
+use super::session::{Session, SqlError};
 
 /// The variables that affect durability or client access.
 const VARIABLES: &str = "@@global.super_read_only, @@global.read_only, @@global.offline_mode, \
@@ -34,7 +36,7 @@ pub(crate) async fn probe(session: &mut Session, scope: ProbeScope) -> Result<Pr
         ),
     };
     let rows = session.query_without_timeout(&statement).await?;
-    let column = |name| rows.iter().filter_map(move |row| column_text(row, name));
+    let column = |name| rows.iter().filter_map(move |row| row.optional_text(name));
     Ok(Probe {
         fingerprint: column("fingerprint").collect(),
         heartbeats: column("heartbeats").next(),

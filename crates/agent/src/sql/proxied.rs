@@ -1,8 +1,9 @@
 //! What a proxy needs to know about sessions, and cannot read with its clients' privileges.
 
+use session::{column_texts, first_text};
 use wire::proxy::SESSION_ATTRIBUTE;
 
-use super::session::{Session, SqlError, column_texts, first_text};
+use super::session::{Session, SqlError};
 
 pub(crate) async fn session_variables(session: &mut Session) -> Result<Vec<String>, SqlError> {
     let query = "SELECT variable_name AS name FROM performance_schema.variables_by_thread \

@@ -3,10 +3,11 @@
 
 use mysql_async::Row;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use session::{Columns, column_texts};
 use wire::login::{Account, Digest, NativeProof, Request};
 
 use super::quote;
-use super::session::{Session, SqlError, column_text, column_texts};
+use super::session::{Session, SqlError};
 
 /// A proxy runs in another Pod, so `localhost` matches neither it nor its clients.
 const IS_REMOTE: &str = "host<>'localhost'";
@@ -43,13 +44,10 @@ pub(crate) async fn look_up(session: &mut Session, request: &Request) -> Result<
 }
 
 fn describe(row: &Row, proof: Option<NativeProof>) -> Account {
-    let is_restricted = column_text(row, "restricted").as_deref() != Some("0");
-    let is_native = column_text(row, "plugin").as_deref() == Some("mysql_native_password");
+    let is_restricted = !row.has("restricted", "0");
+    let is_native = row.has("plugin", "mysql_native_password");
     let proof = proof.filter(|_| is_native && !is_restricted);
-    let recover = |column: &str| {
-        let hash: Vec<u8> = row.get_opt(column)?.ok()?;
-        recover_digest(&proof?, &hash)
-    };
+    let recover = |column| recover_digest(&proof?, row.bytes(column)?);
     Account {
         is_restricted,
         is_native,

@@ -4,8 +4,8 @@
 use std::{path::PathBuf, time::Duration};
 
 use gtid::GtidSet;
-use mysql_async::{Conn, OptsBuilder, Row, prelude::Queryable};
-use tokio::time::{error::Elapsed, timeout};
+use mysql_async::{Conn, OptsBuilder, Row, ServerError, prelude::Queryable};
+use session::{first_text, within};
 
 use crate::volume::live_binlog::LiveBinlogError;
 pub(crate) use server::session::SESSION_SETTINGS;
@@ -43,16 +43,17 @@ impl SqlError {
         }
     }
 
-    /// The server's error number.
-    pub(crate) fn code(&self) -> Option<u16> {
-        let Self::Statement {
-            source: mysql_async::Error::Server(error),
-            ..
-        } = self
-        else {
+    /// The error with which the server rejected the statement.
+    pub(crate) fn rejection(&self) -> Option<&ServerError> {
+        let Self::Statement { source, .. } = self else {
             return None;
         };
-        Some(error.code)
+        session::rejection(source)
+    }
+
+    /// The server's error number.
+    pub(crate) fn code(&self) -> Option<u16> {
+        self.rejection().map(|it| it.code)
     }
 }
 
@@ -106,18 +107,17 @@ impl Session {
     }
 
     async fn connect(&self, bound: Duration) -> Result<Conn, SqlError> {
-        let options = self.login.client_options();
-        let mut conn = match timeout(bound, Conn::new(options)).await {
-            Ok(conn) => conn.map_err(SqlError::Login)?,
-            Err(_) => return Err(SqlError::LoginTimeout),
+        let failed = |error| match error {
+            session::Error::Driver(error) => SqlError::Login(error),
+            session::Error::Timeout(_) => SqlError::LoginTimeout,
         };
+        let login = Conn::new(self.login.client_options());
+        let mut conn = within(bound, login).await.map_err(failed)?;
         let settings = format!(
             "{SESSION_SETTINGS}, SESSION wait_timeout=31536000, SESSION lock_wait_timeout=5"
         );
-        match timeout(bound, conn.query_drop(settings)).await {
-            Ok(done) => done.map_err(SqlError::Login)?,
-            Err(_) => return Err(SqlError::LoginTimeout),
-        }
+        let request = conn.query_drop(settings);
+        within(bound, request).await.map_err(failed)?;
         Ok(conn)
     }
 
@@ -137,8 +137,8 @@ impl Session {
         bound: Duration,
     ) -> Result<[Vec<Row>; N], SqlError> {
         let mut conn = self.take_connection().await?;
-        let result = timeout(bound, read_results(&mut conn, statement)).await;
-        self.finish(conn, statement, bound, result)
+        let result = within(bound, read_results(&mut conn, statement)).await;
+        self.finish(conn, statement, result)
     }
 
     /// Runs semicolon-separated queries, with only one row in memory at a time.
@@ -156,8 +156,8 @@ impl Session {
             }
             results.drop_result().await
         };
-        let result = timeout(bound, read).await;
-        self.finish(conn, statement, bound, result)
+        let result = within(bound, read).await;
+        self.finish(conn, statement, result)
     }
 
     async fn take_connection(&mut self) -> Result<Conn, SqlError> {
@@ -172,28 +172,18 @@ impl Session {
         &mut self,
         conn: Conn,
         statement: &str,
-        bound: Duration,
-        result: Result<Result<T, mysql_async::Error>, Elapsed>,
+        result: Result<T, session::Error>,
     ) -> Result<T, SqlError> {
-        match result {
-            Ok(Ok(rows)) => {
-                self.conn = Some(conn);
-                Ok(rows)
-            }
-            Ok(Err(source)) => {
-                if !source.is_fatal() {
-                    self.conn = Some(conn);
-                }
-                Err(SqlError::Statement {
-                    statement: redact_password(statement),
-                    source,
-                })
-            }
-            Err(_) => Err(SqlError::Timeout {
-                statement: redact_password(statement),
-                bound,
-            }),
+        if !result.as_ref().is_err_and(session::Error::is_fatal) {
+            self.conn = Some(conn);
         }
+        result.map_err(|error| {
+            let statement = redact_password(statement);
+            match error {
+                session::Error::Driver(source) => SqlError::Statement { statement, source },
+                session::Error::Timeout(bound) => SqlError::Timeout { statement, bound },
+            }
+        })
     }
 
     /// Runs a query without a timeout, to keep the connection while mysqld is blocked.
@@ -254,30 +244,6 @@ fn redact_password(statement: &str) -> String {
         Some((at, keyword)) => format!("{}{keyword}…", &statement[..at]),
         None => statement.to_owned(),
     }
-}
-
-/// A column by name; NULL and absent are both `None`.
-pub(crate) fn column_text(row: &Row, column: &str) -> Option<String> {
-    row.get_opt::<Option<String>, _>(column)
-        .and_then(Result::ok)
-        .flatten()
-}
-
-pub(crate) fn first_text(rows: &[Row], column: &str) -> Option<String> {
-    column_text(rows.first()?, column)
-}
-
-/// A column of every row in which it is not NULL.
-pub(crate) fn column_texts<T: FromIterator<String>>(rows: &[Row], column: &str) -> T {
-    rows.iter()
-        .filter_map(|row| column_text(row, column))
-        .collect()
-}
-
-/// The result of `SHOW VARIABLES` or `SHOW STATUS`.
-pub(crate) fn variables_of<T: FromIterator<(String, String)>>(rows: &[Row]) -> T {
-    let pair = |row| column_text(row, "Variable_name").zip(column_text(row, "Value"));
-    rows.iter().filter_map(pair).collect()
 }
 
 #[cfg(test)]

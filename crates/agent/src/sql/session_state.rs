@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mysql_async::Row;
+use session::{Columns, column_texts};
 use wire::proxy::HiddenState;
 use wire::session::{Inspection, Inspections, Presence, Transaction, USER_VARIABLES_MAX};
 
-use super::session::{STATEMENT_TIMEOUT, Session, SqlError, column_text, column_texts};
+use super::session::{STATEMENT_TIMEOUT, Session, SqlError};
 
 /// An index of `performance_schema` visits every record for each key, and only avoids building the
 /// other rows. Above this number of keys, one table scan is faster.
@@ -84,7 +85,8 @@ pub(crate) async fn list_user_variables(
     update(
         &mut threads,
         &session.query(&query).await?,
-        |it, row| match column_text(row, "name")
+        |it, row| match row
+            .optional_text("name")
             .filter(|_| it.user_variables.len() < USER_VARIABLES_MAX)
         {
             Some(name) => it.user_variables.push(name),
@@ -109,14 +111,16 @@ async fn read_threads(session: &mut Session, condition: &str) -> Result<Threads,
     );
     let thread = |row: &Row| {
         let inspection = Inspection {
-            user: column_text(row, "user")?,
+            user: row.optional_text("user")?,
             hidden: HiddenState::Absent,
             user_variables: Vec::new(),
             temporary_tables: Presence::Unknown,
-            has_resource_group: column_text(row, "resources").is_some_and(|it| it != "USR_default"),
+            has_resource_group: row
+                .optional_text("resources")
+                .is_some_and(|it| it != "USR_default"),
             transaction: None,
         };
-        Some((number(row, "id")?, (number(row, "connection")?, inspection)))
+        Some((row.parse("id")?, (row.parse("connection")?, inspection)))
     };
     let rows = session.query(&query).await?;
     Ok(rows.iter().filter_map(thread).collect())
@@ -146,7 +150,7 @@ async fn add_hidden_state(session: &mut Session, threads: &mut Threads) -> Resul
     });
     update(threads, &locks, |it, _| it.hidden = HiddenState::Locks);
     update(threads, &transactions, |it, row| {
-        let found = number(row, "event").zip(column_text(row, "level"));
+        let found = row.parse("event").zip(row.optional_text("level"));
         it.transaction = found.map(|(event_id, isolation_level)| Transaction {
             event_id,
             isolation_level,
@@ -169,7 +173,7 @@ async fn add_temporary_tables(
          WHERE event_name IN ({OPEN_TABLE_MEMORY}) AND current_count_used<>0"
     );
     let [tables, enabled, used] = session.query_batch(&queries, STATEMENT_TIMEOUT).await?;
-    let owner = |row| owner_of(&column_text(row, "name")?);
+    let owner = |row: &Row| owner_of(&row.optional_text("name")?);
     let owners: BTreeSet<Option<u32>> = tables.iter().map(owner).collect();
     if enabled.len() == OPEN_TABLE_MEMORY.split(',').count() && !owners.contains(&None) {
         for (_, inspection) in threads.values_mut() {
@@ -235,14 +239,10 @@ fn list(ids: impl Iterator<Item = impl ToString>) -> String {
     ids.map(|id| id.to_string()).collect::<Vec<_>>().join(",")
 }
 
-fn number<T: std::str::FromStr>(row: &Row, column: &str) -> Option<T> {
-    column_text(row, column)?.parse().ok()
-}
-
 /// Applies each row to the thread in its column `id`.
 fn update(threads: &mut Threads, rows: &[Row], apply: impl Fn(&mut Inspection, &Row)) {
     for row in rows {
-        if let Some((_, inspection)) = number(row, "id").and_then(|id| threads.get_mut(&id)) {
+        if let Some((_, inspection)) = row.parse("id").and_then(|id| threads.get_mut(&id)) {
             apply(inspection, row);
         }
     }

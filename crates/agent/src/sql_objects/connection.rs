@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use mysql_async::Row;
+use session::{Columns, code::ER_PARSE_ERROR};
 use tokio::time::{Instant, sleep};
 use wire::sql_object::Sensitive;
 
@@ -12,11 +13,10 @@ use super::names::NameRules;
 use crate::operations::is_serving_writes;
 use crate::sql::accounts::kill_connection;
 use crate::sql::quote;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError};
 use crate::state::published::PublishedState;
 use crate::state::running::RunningMysqld;
 
-const ER_PARSE_ERROR: u16 = 1064;
 /// Too many connections, shutdown, read-only, query interrupted, read-only mode and offline mode.
 const TRANSIENT_ERRORS: [u16; 6] = [1040, 1053, 1290, 1317, 1836, 3032];
 /// How long commits may wait without any acknowledgement before a write is postponed.
@@ -106,13 +106,13 @@ impl Connection<'_> {
             let rows = self
                 .read("read the semi-sync status", SEMI_SYNC_QUERY)
                 .await?;
-            let Some(row) = rows.first().filter(|row| is_true(row, "has_replicas")) else {
+            let Some(row) = rows.first().filter(|row| row.is_true("has_replicas")) else {
                 return Err(Rejection::postponed(
                     "not enough semi-sync replicas are connected",
                 ));
             };
-            let count = text(row, "acknowledged");
-            if is_true(row, "is_idle") || *first_count.get_or_insert(count.clone()) != count {
+            let count = row.text("acknowledged");
+            if row.is_true("is_idle") || *first_count.get_or_insert(count.clone()) != count {
                 return Ok(());
             }
             sleep(ACK_POLL_INTERVAL).await;
@@ -126,7 +126,7 @@ impl Connection<'_> {
         let query = "SELECT @@global.lower_case_table_names <> 0 AS lower_case, \
              @@global.partial_revokes AS partial_revokes";
         let rows = self.read("read the server settings", query).await?;
-        let is_set = |column| rows.first().is_some_and(|row| is_true(row, column));
+        let is_set = |column| rows.first().is_some_and(|row| row.is_true(column));
         Ok(NameRules {
             lower_case: is_set("lower_case"),
             partial_revokes: is_set("partial_revokes"),
@@ -143,28 +143,15 @@ impl Connection<'_> {
              AND NOT EXISTS (SELECT 1 FROM mysql.user WHERE user = {user})"
         );
         for row in self.read(operation, &query).await? {
-            let killed = kill_connection(self.session, &text(&row, "id")).await;
+            let killed = kill_connection(self.session, &row.text("id")).await;
             killed.map_err(|error| rejection(operation, &error, None))?;
         }
         Ok(())
     }
 }
 
-/// A column's text, which is empty for NULL.
-pub(super) fn text(row: &Row, column: &str) -> String {
-    column_text(row, column).unwrap_or_default()
-}
-
-pub(super) fn is_true(row: &Row, column: &str) -> bool {
-    text(row, column) == "1"
-}
-
 fn rejection(operation: &str, error: &SqlError, password: Option<&Sensitive>) -> Rejection {
-    let SqlError::Statement {
-        source: mysql_async::Error::Server(error),
-        ..
-    } = error
-    else {
+    let Some(error) = error.rejection() else {
         return Rejection::Postponed(format!("failed to {operation}: mysqld did not respond"));
     };
     // A syntax error quotes an arbitrary part of the statement.

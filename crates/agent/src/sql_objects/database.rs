@@ -2,9 +2,10 @@
 //! table records each database's owner and the state of its init script. As with accounts, another
 //! resource takes over a recorded database without adoption.
 
+use session::Columns;
 use wire::sql_object::{Database, Request, Response};
 
-use super::connection::{Connection, text};
+use super::connection::Connection;
 use super::{Rejection, init_sql, validate};
 use crate::mysqld::credentials::Credentials;
 use crate::sql::quote;
@@ -57,11 +58,11 @@ async fn read_record(
     let rows = connection.read("read the database's owner", &query).await?;
     Ok(rows.first().map(|row| Record {
         name: name.to_owned(),
-        owner: text(row, "owner"),
+        owner: row.text("owner"),
         // An unreadable number must not start the script.
-        init_attempt: text(row, "init_attempt").parse().unwrap_or(u32::MAX),
-        init_state: text(row, "init_state"),
-        init_report: text(row, "init_report"),
+        init_attempt: row.text("init_attempt").parse().unwrap_or(u32::MAX),
+        init_state: row.text("init_state"),
+        init_report: row.text("init_report"),
     }))
 }
 
@@ -72,8 +73,8 @@ async fn read_encoding(
 ) -> Result<Option<Encoding>, Rejection> {
     let rows = connection.read(operation, query).await?;
     Ok(rows.first().map(|row| Encoding {
-        character_set: text(row, "character_set"),
-        collation: text(row, "collation_name"),
+        character_set: row.text("character_set"),
+        collation: row.text("collation_name"),
     }))
 }
 

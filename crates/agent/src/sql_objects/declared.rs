@@ -6,9 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use session::Columns;
 use wire::sql_object::{DATABASE_PRIVILEGES, GLOBAL_PRIVILEGES, Grant, User};
 
-use super::connection::{Connection, text};
+use super::connection::Connection;
 use super::names::NameRules;
 use super::privileges::{DATABASE_ONLY_PRIVILEGES, Privileges, on_database, on_global, on_table};
 use super::{Rejection, validate};
@@ -48,7 +49,7 @@ impl Declared {
         if user.global_privileges.iter().any(|it| it == SELECT) {
             let query = "SELECT schema_name AS name FROM information_schema.schemata";
             let rows = connection.read("list the databases", query).await?;
-            databases.extend(rows.iter().map(|row| text(row, "name")));
+            databases.extend(rows.iter().map(|row| row.text("name")));
             databases.retain(|name| name != "mysql" && name != "information_schema");
         }
         Self::new(user, connection.name_rules().await?, databases)

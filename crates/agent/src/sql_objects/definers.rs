@@ -1,13 +1,15 @@
 //! Keeps the accounts of init scripts on their databases when `partial_revokes` changes the meaning
 //! of their grants. This needs no request, because a retained database outlives its MySQLDatabase.
 
-use super::connection::{Connection, text};
+use session::{Columns, first_text};
+
+use super::connection::Connection;
 use super::database::{TABLE, has_table};
 use super::init_sql::account_name;
 use super::names::escape_wildcards;
 use super::{QUEUE_TIMEOUT, Rejection};
 use crate::sql::quote;
-use crate::sql::session::{Session, first_text};
+use crate::sql::session::Session;
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 
@@ -84,10 +86,10 @@ async fn correct_grants(connection: &mut Connection<'_>) -> Result<Option<String
     let query = format!("SELECT name AS name FROM {TABLE} ORDER BY name");
     let mut first_problem = None;
     for record in connection.read(operation, &query).await? {
-        let database = text(&record, "name");
+        let database = record.text("name");
         let user = account_name(&database);
-        let own = grants.iter().filter(|row| text(row, "user") == user);
-        let mut granted: Vec<String> = own.map(|row| text(row, "db")).collect();
+        let own = grants.iter().filter(|row| row.text("user") == user);
+        let mut granted: Vec<String> = own.map(|row| row.text("db")).collect();
         if granted.is_empty() {
             continue;
         }

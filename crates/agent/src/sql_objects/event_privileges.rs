@@ -3,12 +3,13 @@
 //! `ALTER EVENT` makes the caller the definer, so the agent must name the original one. An account
 //! that replaces the event's body just before that statement has it run with the definer's privileges.
 
+use mysql_async::Row;
+use session::{Columns, code::ER_NONEXISTING_GRANT};
+
 use super::privileges::Privileges;
 use crate::sql::accounts::roles_query;
 use crate::sql::quote;
-use crate::sql::session::{Session, SqlError, column_text};
-
-const ER_NONEXISTING_GRANT: u16 = 1141;
+use crate::sql::session::{Session, SqlError};
 
 type Account = (String, String);
 
@@ -66,7 +67,7 @@ fn editors_query(schema: &str) -> String {
 
 async fn query_accounts(session: &mut Session, query: &str) -> Result<Vec<Account>, SqlError> {
     let rows = session.query_without_timeout(query).await?;
-    let account = |row| column_text(row, "user").zip(column_text(row, "host"));
+    let account = |row: &Row| row.optional_text("user").zip(row.optional_text("host"));
     Ok(rows.iter().filter_map(account).collect())
 }
 
@@ -96,9 +97,9 @@ async fn read_grants(
         result => result?,
     };
     Ok(rows.iter().try_fold(Grants::default(), |mut grants, row| {
-        let line: Vec<u8> = row.get_opt(0)?.ok()?;
+        let line = row.bytes(0)?;
         grants.has_partial_revokes |= line.starts_with(b"REVOKE ");
-        grants.privileges.add_line(&line)?;
+        grants.privileges.add_line(line)?;
         Some(grants)
     }))
 }

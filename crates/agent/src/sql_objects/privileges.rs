@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use session::Columns;
 use syntax::grants::Line;
 use wire::sql_object::DATABASE_PRIVILEGES;
 
 use super::Rejection;
-use super::connection::{Connection, Statement, text};
+use super::connection::{Connection, Statement};
 use crate::sql::accounts::roles_query;
 use crate::sql::quote;
 
@@ -56,18 +57,15 @@ impl Privileges {
             .await?;
         let query = format!("SHOW GRANTS FOR {}", quote::account(user, "%"));
         for row in connection.read(operation, &query).await? {
-            let line: Option<Vec<u8>> = row.get_opt(0).and_then(Result::ok);
-            line.and_then(|line| actual.add_line(&line))
+            row.bytes(0)
+                .and_then(|line| actual.add_line(line))
                 .ok_or_else(|| {
                     Rejection::Failed("failed to parse the result of SHOW GRANTS".to_owned())
                 })?;
         }
         // A role of a deleted account can remain only in this table, until FLUSH PRIVILEGES.
         for row in connection.read(operation, &roles_query(user, "%")).await? {
-            actual.insert(
-                "",
-                &quote::account(&text(&row, "user"), &text(&row, "host")),
-            );
+            actual.insert("", &quote::account(&row.text("user"), &row.text("host")));
         }
         Ok(actual)
     }

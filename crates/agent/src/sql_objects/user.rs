@@ -2,10 +2,11 @@
 //! resource. Another resource takes over such an account without adoption, because resources get
 //! new UIDs after a restore and the operator lets only one of them claim a name.
 
+use session::Columns;
 use tokio::task::block_in_place;
 use wire::sql_object::{Request, Response, Sensitive, User};
 
-use super::connection::{Connection, Statement, is_true, text};
+use super::connection::{Connection, Statement};
 use super::declared::Declared;
 use super::privileges::Privileges;
 use super::{Rejection, validate};
@@ -51,12 +52,12 @@ async fn read_account(
     );
     let rows = connection.read("read the account", &query).await?;
     Ok(rows.first().map(|row| Account {
-        owner: text(row, "owner"),
-        password_hash: row.get_opt("hash").and_then(Result::ok).unwrap_or_default(),
-        has_old_password: is_true(row, "has_old_password"),
-        ssl_type: text(row, "ssl_type"),
-        max_connections: text(row, "max_connections"),
-        is_locked: is_true(row, "is_locked"),
+        owner: row.text("owner"),
+        password_hash: row.bytes("hash").unwrap_or_default().to_vec(),
+        has_old_password: row.is_true("has_old_password"),
+        ssl_type: row.text("ssl_type"),
+        max_connections: row.text("max_connections"),
+        is_locked: row.is_true("is_locked"),
     }))
 }
 

@@ -7,6 +7,7 @@ use std::{
 
 use futures::future::try_join_all;
 use mysql_async::{Row, prelude::Queryable};
+use session::Columns;
 use syntax::quote;
 
 use super::large_tables::{self, LargeTable};
@@ -135,7 +136,7 @@ async fn run_session(
             .query_first(statement.as_str())
             .await
             .map_err(failed)?;
-        let Some(checksum) = row.and_then(|row| row.get_opt("Checksum")?.ok()) else {
+        let Some(checksum) = row.and_then(|row| row.parse("Checksum")) else {
             let message = format!("table {name} is unreadable. Run CHECK TABLE on the instances");
             return Err(BackupError::other("TableUnreadable", message));
         };

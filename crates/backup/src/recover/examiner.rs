@@ -2,9 +2,10 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use copy::{Connection, texts};
+use copy::Connection;
 use gtid::{Gtid, GtidSet};
 use recovery::{Name, Table};
+use session::texts;
 use syntax::quote;
 
 use super::{

@@ -13,6 +13,7 @@ use copy::{Connection, RowEncoder};
 use gtid::GtidSet;
 use mysql_async::Row;
 use recovery::{BATCH_ROWS_MAX, EXPORT_FILE, Export, FORMAT, Part, Rows, Table};
+use session::Columns;
 use syntax::quote;
 use wire::backup::SCRATCH_DIR;
 
@@ -124,7 +125,7 @@ impl Writer {
         }
         let (mut missing, mut result) = (0, Ok(()));
         let add = |row: Row| {
-            let number = |from_end: usize| row.get_opt::<u64, _>(row.len() - from_end)?.ok();
+            let number = |from_end: usize| row.parse::<u64>(row.len() - from_end);
             let (hash, damage) = (number(2).unwrap_or_default(), number(1));
             if result.is_ok() && damage != Some(hash) {
                 missing += u64::from(damage.is_none());

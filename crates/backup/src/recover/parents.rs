@@ -3,8 +3,9 @@
 //! MySQL refuses a row whose parent is missing, so only a key that has come back matters, however
 //! it went. It comes back in a row event of the parent, or by `ON UPDATE CASCADE` from an ancestor.
 
-use copy::{Connection, Error, texts};
+use copy::{Connection, Error};
 use recovery::{ForeignKey, KeyType, LoggedKey, Scope, Watch};
+use session::texts;
 use syntax::quote;
 
 use super::schema::read_foreign_keys;

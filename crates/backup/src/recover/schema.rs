@@ -1,7 +1,8 @@
 //! Reads definitions from the scratch server, one table at a time.
 
-use copy::{Connection, Definition, Error, texts};
+use copy::{Connection, Definition, Error};
 use recovery::{Column, ForeignKey, KeyType, Name, Table};
+use session::texts;
 use syntax::{quote, system_databases::SYSTEM_DATABASES_SQL};
 
 use super::parents;

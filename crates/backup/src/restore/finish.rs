@@ -8,6 +8,7 @@ use std::{
 
 use futures::future::try_join_all;
 use mysql_async::{Row, prelude::Queryable};
+use session::{code::ER_LOCK_WAIT_TIMEOUT, column_texts};
 use syntax::{quote, system_databases::SYSTEM_DATABASES_SQL};
 
 use crate::{
@@ -16,7 +17,6 @@ use crate::{
     util::{qualified_name, shorten},
 };
 
-const ER_LOCK_WAIT_TIMEOUT: u16 = 1205;
 const DROP_SETTINGS: &str =
     "SET SESSION foreign_key_checks=0, lock_wait_timeout=2, innodb_lock_wait_timeout=2";
 const READ_ONLY_QUERY: &str = "SELECT schema_name FROM information_schema.schemata_extensions \
@@ -147,10 +147,7 @@ pub(super) async fn disable_events(server: &mut Server) -> Result<Option<String>
 
 async fn prepared_transactions(server: &mut Server) -> Result<Option<String>, BackupError> {
     let rows: Vec<Row> = server.query("XA RECOVER CONVERT XID").await?;
-    let xids: Vec<String> = rows
-        .iter()
-        .filter_map(|row| row.get_opt("data")?.ok())
-        .collect();
+    let xids: Vec<String> = column_texts(&rows, "data");
     Ok((!rows.is_empty()).then(|| shorten(&xids.join(", "), NAMES_BYTES_MAX)))
 }
 

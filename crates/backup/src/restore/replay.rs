@@ -12,6 +12,7 @@ use std::{
 use gtid::GtidSet;
 use jiff::Timestamp;
 use mysql_async::Row;
+use session::first_text;
 use syntax::quote;
 
 use super::{build::Build, relay_logs::RelayLogs};
@@ -303,12 +304,7 @@ async fn wait_for_applier(server: &mut Server, gtids: &GtidSet) -> Result<(), Ba
     let mut last_missing = GtidSet::default();
     while server.query::<u8>(&wait).await? != [0] {
         let status: Vec<Row> = server.query("SHOW REPLICA STATUS").await?;
-        let column = |name: &str| -> String {
-            status
-                .first()
-                .and_then(|row| row.get_opt(name)?.ok())
-                .unwrap_or_default()
-        };
+        let column = |name| first_text(&status, name).unwrap_or_default();
         let workers: Vec<(u32, String)> = server.query(WORKERS_QUERY).await?;
         let missing = gtids.subtract(&server.executed_gtids().await?);
         let is_idle = column("Replica_SQL_Running_State").contains("has read all relay log")

@@ -16,7 +16,7 @@ const BANS: &[(&str, &str)] = &[
         "tokio kube",
     ),
     (
-        "logs dial copy compare agent backup proxy verify compat fake-agent conformance",
+        "logs dial session copy compare agent backup proxy verify compat fake-agent conformance",
         "kube",
     ),
     (
@@ -25,7 +25,7 @@ const BANS: &[(&str, &str)] = &[
         "mysql_async",
     ),
     (
-        "wire api gameday kubeconfig leader dial copy compare backup proxy verify compat fake-api",
+        "wire api gameday kubeconfig leader dial session copy compare backup proxy verify compat fake-api",
         "core",
     ),
     ("kubeconfig leader agent", "api"),
@@ -37,6 +37,7 @@ const BANS: &[(&str, &str)] = &[
     ("operator copy compare", "agent"),
     ("agent conformance", "operator"),
     ("compare", "copy"),
+    ("verify", "session"),
     ("katazuke", "testbed xtask"),
 ];
 

@@ -3,12 +3,13 @@
 
 use std::{sync::Arc, time::Duration};
 
+use session::first_text;
 use tokio::time::sleep;
 
 use super::{ActiveFault, FaultInjector};
 use crate::error::CommandError;
 use crate::operations::CommandSession;
-use crate::sql::session::{Session, SqlError, first_text};
+use crate::sql::session::{Session, SqlError};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 

@@ -9,13 +9,14 @@ use std::{
 };
 
 use mysql_async::Row;
+use session::{Columns, variables_of};
 use tokio::{
     sync::{Mutex, OwnedMutexGuard, watch},
     time::timeout,
 };
 
 use super::exporter::{MysqlStats, NameValuePairs};
-use crate::sql::session::{Login, Session, SqlError, column_text, variables_of};
+use crate::sql::session::{Login, Session, SqlError};
 use crate::state::running::RunningMysqld;
 
 const CACHE_TTL: Duration = Duration::from_secs(5);
@@ -119,8 +120,7 @@ async fn query_stats(
         .query_without_timeout("SHOW GLOBAL VARIABLES")
         .await?;
     let channels = session.query_without_timeout("SHOW REPLICA STATUS").await?;
-    let is_default_channel =
-        |row: &&Row| column_text(row, "Channel_Name").is_none_or(|name| name.is_empty());
+    let is_default_channel = |row: &&Row| row.text("Channel_Name").is_empty();
     let stats = MysqlStats {
         status: variables_of(&status),
         variables: variables_of(&variables),
@@ -134,7 +134,7 @@ fn columns_of(row: &Row) -> NameValuePairs {
     columns
         .filter_map(|column| {
             let name = column.name_str().into_owned();
-            let value = column_text(row, &name)?;
+            let value = row.optional_text(name.as_str())?;
             Some((name, value))
         })
         .collect()

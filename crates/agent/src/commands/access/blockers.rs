@@ -3,12 +3,14 @@
 
 use std::{convert::Infallible, sync::Mutex, time::Duration};
 
+use mysql_async::Row;
+use session::{Columns, first_text};
 use tokio::time::{Instant, sleep};
 
 use crate::error::CommandError;
 use crate::operations::CommandSession;
 use crate::sql::accounts::kill_connection;
-use crate::sql::session::{Session, SqlError, column_text, first_text};
+use crate::sql::session::{Session, SqlError};
 use crate::state::notices::Notices;
 use crate::state::running::RunningMysqld;
 use crate::util::{list_and_count, lock};
@@ -78,16 +80,16 @@ pub(crate) fn describe<'a>(blockers: impl IntoIterator<Item = &'a Blocker>) -> S
 
 async fn current_holders(session: &mut Session) -> Result<Vec<Blocker>, SqlError> {
     let rows = session.query(HOLDERS_QUERY).await?;
-    let parse = |row| {
+    let parse = |row: &Row| {
         Some(Blocker {
-            session_id: column_text(row, "id")?,
-            event_id: column_text(row, "event"),
-            checksum: column_text(row, "text_crc"),
-            user: column_text(row, "user").unwrap_or_else(|| "the server".to_owned()),
-            seconds: column_text(row, "seconds")
-                .and_then(|it| it.parse().ok())
-                .unwrap_or(0),
-            is_committing: column_text(row, "is_committing").as_deref() == Some("1"),
+            session_id: row.optional_text("id")?,
+            event_id: row.optional_text("event"),
+            checksum: row.optional_text("text_crc"),
+            user: row
+                .optional_text("user")
+                .unwrap_or_else(|| "the server".to_owned()),
+            seconds: row.parse("seconds").unwrap_or(0),
+            is_committing: row.is_true("is_committing"),
         })
     };
     Ok(rows.iter().filter_map(parse).collect())

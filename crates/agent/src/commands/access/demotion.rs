@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use session::column_texts;
 use tokio::time::{Instant, timeout};
 use wire::CommandOutcome;
 
@@ -12,7 +13,6 @@ use crate::jobs::maintenance::events;
 use crate::jobs::standby;
 use crate::operations::{CommandSession, commit_empty};
 use crate::sql::accounts::{from_client_sessions, kill_connection};
-use crate::sql::session::column_texts;
 use crate::util::lock;
 
 /// For each wait. The operator repeats a refused command.

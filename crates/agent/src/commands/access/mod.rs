@@ -8,6 +8,7 @@ mod preparation;
 
 use std::time::Duration;
 
+use session::{code::ER_LOCK_WAIT_TIMEOUT, column_texts, first_text};
 use tokio::time::{Instant, sleep};
 use wire::{AgentState, CommandOutcome, RecordRevision, RejectionReason};
 
@@ -19,12 +20,10 @@ use crate::jobs::semisync::external_replicas;
 use crate::jobs::standby;
 use crate::operations::{CommandSession, commit_empty};
 use crate::sql::accounts::{from_client_sessions, kill_clients};
-use crate::sql::session::{column_texts, first_text};
 use crate::state::proxies::Preparing;
 use crate::state::strictness::WritablePrimary;
 use crate::util::lock;
 
-const LOCK_WAIT_TIMEOUT: u16 = 1205;
 /// Extra time allowed beyond a server-side timeout.
 const GRACE_PERIOD: Duration = Duration::from_secs(2);
 
@@ -268,7 +267,7 @@ async fn set_super_read_only(
             if lock(&context.running.state).is_writable_primary() {
                 context.execute("SET GLOBAL read_only=OFF").await?;
             }
-            let message = if error.code() == Some(LOCK_WAIT_TIMEOUT) {
+            let message = if error.code() == Some(ER_LOCK_WAIT_TIMEOUT) {
                 let sessions = describe_blocking_sessions(context).await;
                 format!(
                     "setting super_read_only timed out after {seconds} s, blocked by {sessions}"

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use mysql_async::Row;
+use session::Columns;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use wire::proxy::{self, SpareConnections, Stage};
 
@@ -11,7 +12,7 @@ use super::look_ahead;
 use crate::commands::fence::wait_until_unresponsive;
 use crate::error::CommandError;
 use crate::operations::{CommandSession, last_server_state};
-use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError, column_text};
+use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError};
 use crate::state::{Agent, proxies::Preparing, running::RunningMysqld};
 
 const SAVE_TIMEOUT: Duration = Duration::from_millis(proxy::SAVE_MILLISECONDS);
@@ -133,10 +134,10 @@ async fn spare_connections(
     let [total, users] = rows.await?;
     // A limit that is exceeded gives a negative number, which counts as 0.
     let share = |row: &Row| {
-        let spare = column_text(row, "spare").and_then(|it| it.parse::<usize>().ok());
+        let spare = row.parse::<usize>("spare");
         u32::try_from(spare.unwrap_or(0) / proxies).unwrap_or(u32::MAX)
     };
-    let of_user = |row| Some((column_text(row, "name")?, share(row)));
+    let of_user = |row: &Row| Some((row.optional_text("name")?, share(row)));
     Ok(SpareConnections {
         total: total.first().map_or(0, share),
         by_user: users.iter().filter_map(of_user).collect(),

@@ -8,6 +8,7 @@ mod statements;
 
 use std::time::{Duration, Instant};
 
+use session::first_text;
 use wire::{CommandOutcome, RecordRevision, ServerState};
 
 use crate::error::CommandError;
@@ -16,7 +17,7 @@ use crate::mysqld::credentials::Credentials;
 use crate::operations::{CommandSession, account_window};
 use crate::sql::accounts::OWNER_ATTRIBUTE;
 use crate::sql::app_account::{AppAccount, AppAccounts, Mark};
-use crate::sql::session::{STATEMENT_TIMEOUT, SqlError, first_text};
+use crate::sql::session::{STATEMENT_TIMEOUT, SqlError};
 use crate::util::{lock, now_seconds};
 use statements::{OldPassword, Statements};
 

@@ -5,12 +5,13 @@
 use std::time::Duration;
 
 use gtid::GtidSet;
+use session::first_text;
 use wire::{MysqldState, PeerReplicaStatus, PeerStatus, PeerStatusRequest, VolumeState};
 
 use crate::commands::require_own_cluster;
 use crate::error::CommandError;
 use crate::sql::quote;
-use crate::sql::session::{Session, first_text};
+use crate::sql::session::Session;
 use crate::state::Agent;
 
 /// Below the statement timeout.

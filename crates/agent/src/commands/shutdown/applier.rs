@@ -3,11 +3,12 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use session::column_texts;
 use tokio::time::{Instant, sleep};
 
 use crate::commands::access::blockers::STATEMENT_GRACE_PERIOD;
 use crate::sql::applier::interrupt;
-use crate::sql::session::{Session, SqlError, column_texts};
+use crate::sql::session::{Session, SqlError};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const TRANSACTIONS_QUERY: &str = "SELECT applying_transaction AS gtid \

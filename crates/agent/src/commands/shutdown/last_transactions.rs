@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use session::first_text;
 use tokio::time::{Instant, sleep, timeout_at};
 use wire::{
     PeerStatus, ReceiverState, ServerState, Topology,
@@ -10,7 +11,7 @@ use wire::{
 };
 
 use crate::jobs::peer_client::request_peer_status;
-use crate::sql::session::{Session, SqlError, first_text};
+use crate::sql::session::{Session, SqlError};
 use crate::state::Agent;
 
 /// Covers the 10 s of lag that the target of an urgent switchover may have.

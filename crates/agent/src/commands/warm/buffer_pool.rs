@@ -2,6 +2,7 @@
 
 use std::{path::PathBuf, str::FromStr, time::Duration};
 
+use session::first_text;
 use tokio::time::{Instant, sleep};
 use wire::warmup::PageId;
 
@@ -9,7 +10,7 @@ use super::page_list::{self, TablespaceNames};
 use crate::error::{CommandError, run_blocking};
 use crate::operations::last_server_state;
 use crate::sql::catalog::Catalog;
-use crate::sql::session::{Session, SqlError, first_text};
+use crate::sql::session::{Session, SqlError};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 use crate::volume::durable;

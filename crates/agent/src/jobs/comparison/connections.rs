@@ -7,6 +7,7 @@ use compare::{Comparer, Servers};
 use futures::future::try_join_all;
 use gtid::Uuid;
 use mysql_async::{Conn, Opts, OptsBuilder, prelude::Queryable};
+use session::within;
 use tokio::{sync::mpsc, time::timeout};
 
 /// The server's defaults must not keep a transaction open or reject a query.
@@ -36,9 +37,11 @@ impl From<compare::Error> for Interruption {
         if error.is_interruption() {
             return Self::Locked;
         }
-        let source = std::error::Error::source(&error)
-            .and_then(|it| it.downcast_ref::<Box<mysql_async::Error>>());
-        let reason = source.map_or_else(|| error.to_string(), |it| describe(it));
+        let reason = if let compare::Error::Query(_, cause) = &error {
+            describe(cause)
+        } else {
+            error.to_string()
+        };
         Self::Failed {
             server: error.replica(),
             reason,
@@ -48,7 +51,7 @@ impl From<compare::Error> for Interruption {
 
 /// Omits the server's text, which can quote a key value.
 fn describe(error: &mysql_async::Error) -> String {
-    if let mysql_async::Error::Server(error) = error {
+    if let Some(error) = session::rejection(error) {
         return format!("mysqld returned error {}", error.code);
     }
     format!("the connection to mysqld failed: {error}")
@@ -168,13 +171,12 @@ async fn limit<T>(
     server: Uuid,
     request: impl Future<Output = mysql_async::Result<T>>,
 ) -> Result<T, Interruption> {
-    let reason = match timeout(RESPONSE_TIMEOUT, request).await {
-        Ok(Ok(value)) => return Ok(value),
-        Ok(Err(error)) => describe(&error),
-        Err(_) => format!(
-            "mysqld did not respond within {} s",
-            RESPONSE_TIMEOUT.as_secs()
-        ),
+    let reason = match within(RESPONSE_TIMEOUT, request).await {
+        Ok(value) => return Ok(value),
+        Err(session::Error::Driver(error)) => describe(&error),
+        Err(session::Error::Timeout(limit)) => {
+            format!("mysqld did not respond within {} s", limit.as_secs())
+        }
     };
     Err(Interruption::Failed {
         server: Some(server),

@@ -2,10 +2,11 @@
 //! statistics whenever it rebuilds a table, so older statistics show that the rows are untouched.
 
 use compare::TableName;
+use session::first_text;
 use syntax::quote;
 
 use super::suspects::Suspects;
-use crate::sql::session::{Login, Session, SqlError, first_text};
+use crate::sql::session::{Login, Session, SqlError};
 
 /// Removes the tables that need no comparison. After an error, and without statistics, they stay.
 pub(super) async fn dismiss_untouched(

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use gtid::{GtidSet, Uuid};
+use session::first_text;
 use wire::MysqldState;
 
 use super::ddl::NameCase;
-use crate::sql::session::{Session, SqlError, first_text};
+use crate::sql::session::{Session, SqlError};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;

@@ -5,12 +5,13 @@
 use std::{fs, sync::Arc};
 
 use mysql_async::Row;
+use session::{Columns, code::ER_CON_COUNT_ERROR, column_texts};
 use tokio::time::sleep;
 use wire::ServerState;
 
 use super::{CHECK_INTERVAL, IDLE_DELAY, RETRY_INTERVAL};
 use crate::error::{CommandError, failed_to};
-use crate::mysqld::app_login::{AppLogin, ER_CON_COUNT_ERROR, Outcome};
+use crate::mysqld::app_login::{AppLogin, Outcome};
 use crate::mysqld::credentials::Credentials;
 use crate::mysqld::init_file;
 use crate::operations::{CommandSession, is_serving_writes, last_server_state, peer_accounts};
@@ -19,7 +20,7 @@ use crate::sql::accounts::{
     ADMIN_USER, AGENT_USER, READER_USER, ReplicationAccount, is_replication_account,
 };
 use crate::sql::app_account::AppAccounts;
-use crate::sql::session::{NO_TIMEOUT, Session, SqlError, column_text, column_texts};
+use crate::sql::session::{NO_TIMEOUT, Session, SqlError};
 use crate::sql::{applier, quote};
 use crate::sql_objects::definers::DefinerGrants;
 use crate::state::Agent;
@@ -188,8 +189,8 @@ impl AccountMonitor<'_> {
         let expected = self.agent.replication_accounts(&peers.unwrap_or_default());
         let fenced: Vec<String> = rows
             .iter()
-            .filter(|row| column_text(row, "locked").as_deref() == Some("N"))
-            .filter_map(|row| column_text(row, "user"))
+            .filter(|row| row.has("locked", "N"))
+            .filter_map(|row| row.optional_text("user"))
             .filter(|user| expected.iter().all(|peer| peer.user != *user))
             .collect();
         if !fenced.is_empty() {
@@ -232,7 +233,7 @@ impl AccountMonitor<'_> {
     /// would stop the import or the applier.
     async fn require_settled_tables(&mut self) -> Result<(), CommandError> {
         let rows = self.session.query_without_timeout(CHECKSUM_QUERY).await?;
-        let checksums = rows.iter().filter_map(|row| column_text(row, "Checksum"));
+        let checksums = rows.iter().filter_map(|row| row.optional_text("Checksum"));
         // The checksum of an empty table is 0.
         let checksums = checksums.filter(|checksum| checksum != "0").collect();
         let previous = std::mem::replace(&mut self.checksums, checksums);
@@ -250,7 +251,7 @@ impl AccountMonitor<'_> {
             .session
             .query_without_timeout(BUSY_APPLIER_QUERY)
             .await?;
-        let timed_out = |row| column_text(row, "timed_out").as_deref() == Some("1");
+        let timed_out = |row: &Row| row.is_true("timed_out");
         if rows.iter().any(timed_out) {
             return Ok(true);
         }
@@ -362,8 +363,7 @@ fn may_block_read_only(server: &ServerState) -> bool {
 }
 
 fn is_intact(row: &Row, peer: &ReplicationAccount) -> bool {
-    let has = |column, value: &str| column_text(row, column).as_deref() == Some(value);
-    has("user", &peer.user) && has("subject", &peer.subject) && has("intact", "1")
+    row.has("user", &peer.user) && row.has("subject", &peer.subject) && row.is_true("intact")
 }
 
 #[cfg(test)]

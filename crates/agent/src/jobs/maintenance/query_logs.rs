@@ -8,11 +8,12 @@ use std::{
     time::Duration,
 };
 
+use session::first_text;
 use tokio::{task::spawn_blocking, time::Instant};
 
 use super::RETRY_INTERVAL;
 use crate::options::Options;
-use crate::sql::session::{Session, SqlError, first_text};
+use crate::sql::session::{Session, SqlError};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 use crate::util::schedule::sleep_aligned;

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use session::column_texts;
 use syntax::system_databases::SYSTEM_DATABASES_SQL;
 use tokio::time::Instant;
 use wire::MESSAGE_BYTES_MAX;
 
 use crate::sql::definition_changes::DefinitionChanges;
-use crate::sql::session::{Session, SqlError, column_texts};
+use crate::sql::session::{Session, SqlError};
 use crate::sql::stored_programs::Statements;
 use crate::state::notices::Notices;
 use crate::state::published::PublishedState;

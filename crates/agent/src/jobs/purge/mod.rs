@@ -17,6 +17,7 @@ use std::{
 use futures::future::join_all;
 use gtid::GtidSet;
 use server::option_file::OptionFile;
+use session::Columns;
 use tokio::time::sleep;
 use wire::variables::parse_size;
 use wire::{MysqldState, PeerStatus, ServerState, Topology, TopologyMember, layout};
@@ -27,7 +28,7 @@ use crate::mysqld::my_cnf;
 use crate::options::Options;
 use crate::sql::accounts::replication_user_name;
 use crate::sql::dump_threads;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
@@ -267,7 +268,7 @@ impl BinlogPurger {
             .collect();
         let mut readers = Vec::new();
         for row in session.query(READERS_QUERY).await? {
-            if let (Some(id), Some(user)) = (column_text(&row, "id"), column_text(&row, "user"))
+            if let (Some(id), Some(user)) = (row.optional_text("id"), row.optional_text("user"))
                 && !spared.contains(&user)
             {
                 tracing::warn!(user, "disconnecting a binlog reader to free disk space");

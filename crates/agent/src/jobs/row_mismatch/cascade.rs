@@ -5,10 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
+use session::{Columns, first_text};
 use syntax::quote;
 
 use super::TableName;
-use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError, column_text, first_text};
+use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError};
 
 /// `SHOW RELAYLOG EVENTS` blocks other replication statements, so it reads little at a time.
 const PAGE_EVENTS: usize = 2000;
@@ -53,7 +54,7 @@ async fn cascading_ancestors(
             quote::literal(&table)
         );
         for row in &session.query(&query).await? {
-            let parent = column_text(row, "db").zip(column_text(row, "name"));
+            let parent = row.optional_text("db").zip(row.optional_text("name"));
             pending.extend(parent.filter(|parent| found.insert(parent.clone())));
         }
     }
@@ -79,8 +80,7 @@ async fn search_relay_logs(session: &mut Session, search: &mut Search) -> Result
         let mut events = 0;
         let mut flow = ControlFlow::Continue(());
         let page = session.for_each_row(&query, STATEMENT_TIMEOUT, |row| {
-            let [at, kind, info] =
-                ["Pos", "Event_type", "Info"].map(|it| column_text(row, it).unwrap_or_default());
+            let [at, kind, info] = ["Pos", "Event_type", "Info"].map(|it| row.text(it));
             is_compressed &= !kind.starts_with("Gtid");
             if !is_compressed {
                 (position, seen_at_position) = (at, 0);

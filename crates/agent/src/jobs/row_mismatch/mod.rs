@@ -5,12 +5,13 @@ mod cascade;
 
 use std::{sync::Arc, time::Duration};
 
+use session::first_text;
 use syntax::quote;
 use tokio::time::sleep;
 use wire::comparison::RowMismatch;
 use wire::{AgentState, MysqldState};
 
-use crate::sql::session::{Session, SqlError, first_text};
+use crate::sql::session::{Session, SqlError};
 use crate::state::Agent;
 use crate::util::lock;
 

@@ -3,10 +3,11 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use session::column_texts;
 use tokio::time::Instant;
 use wire::ServerState;
 
-use crate::sql::session::{Session, SqlError, column_texts};
+use crate::sql::session::{Session, SqlError};
 
 /// A killed dump thread waits in this state for the receiver. Only this deprecated table shows which
 /// threads are killed.

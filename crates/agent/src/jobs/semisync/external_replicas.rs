@@ -6,11 +6,14 @@
 
 use std::sync::Arc;
 
+use mysql_async::Row;
+use session::Columns;
+
 use crate::mysqld::credentials::Credentials;
 use crate::options::Options;
 use crate::sql::accounts::{ignore_unknown_thread, is_replication_user};
 use crate::sql::observe::{QueryTimeout, query_rows};
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError};
 use crate::sql::{dump_threads, quote};
 use crate::state::record_store::RecordStore;
 use crate::state::running::RunningMysqld;
@@ -45,10 +48,10 @@ async fn find_semi_sync_replicas(
         is_replication_user("processlist_user")
     );
     let rows = query_rows(session, &query, query_timeout).await?;
-    let parse_row = |row| {
+    let parse_row = |row: &Row| {
         Some(ExternalReplica {
-            id: column_text(row, "id")?,
-            user: column_text(row, "user")?,
+            id: row.optional_text("id")?,
+            user: row.optional_text("user")?,
         })
     };
     Ok(rows.iter().filter_map(parse_row).collect())
@@ -182,8 +185,8 @@ async fn query_accounts(session: &mut Session, statement: &str) -> Result<Vec<St
         .iter()
         .filter_map(|row| {
             Some(quote::account(
-                &column_text(row, "user")?,
-                &column_text(row, "host")?,
+                &row.optional_text("user")?,
+                &row.optional_text("host")?,
             ))
         })
         .collect())

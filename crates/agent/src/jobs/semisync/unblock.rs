@@ -10,11 +10,12 @@ use std::{
     time::Duration,
 };
 
+use session::Columns;
 use tokio::time::Instant;
 use wire::{BinlogPosition, ServerState};
 
 use crate::sql::observe::is_source_channel;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError};
 use crate::state::running::RunningMysqld;
 use crate::state::strictness::WritablePrimary;
 
@@ -145,7 +146,7 @@ pub(crate) async fn unblock_waiting_commits(
     let rows = session.query_without_timeout(NEWEST_REPLICA_QUERY).await?;
     let newest: u64 = rows
         .first()
-        .and_then(|row| column_text(row, "id")?.parse().ok())
+        .and_then(|row| row.parse("id"))
         .unwrap_or_default();
     let tracker = &running.noop_writes;
     let has_new_replica = tracker.newest_acker.load(Ordering::SeqCst) < newest;

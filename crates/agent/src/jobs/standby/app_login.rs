@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use session::column_texts;
 use wire::demotion::PeerVerdict;
 
 use crate::error::CommandError;
@@ -12,7 +13,7 @@ use crate::mysqld::app_login::AppLogin;
 use crate::mysqld::credentials::Credentials;
 use crate::sql::accounts::IS_APP_ACCOUNT;
 use crate::sql::app_account::AppAccounts;
-use crate::sql::session::{STATEMENT_TIMEOUT, Session, column_texts};
+use crate::sql::session::{STATEMENT_TIMEOUT, Session};
 use crate::state::{Agent, running::RunningMysqld};
 use crate::util::lock;
 

@@ -3,6 +3,7 @@
 
 use gtid::{GtidSet, Uuid};
 use katazuke_core::replication::{source_history::Witness, source_state::Channel};
+use session::{Columns, first_text};
 use wire::source::{SOURCE_CHANNEL, SourceTls};
 
 use super::source::{Source, SourceSession};
@@ -11,7 +12,7 @@ use crate::operations::CommandSession;
 use crate::operations::replication::{stop_applier, stop_receiver};
 use crate::sql::observe::{is_source_channel, strip_attempt_count};
 use crate::sql::quote;
-use crate::sql::session::{Session, SqlError, column_text, first_text};
+use crate::sql::session::{Session, SqlError};
 
 const APPLIER_ADVICE: &str = "The agent retries the transaction. To correct the standby, see \
      docs/guide/migrate.md#an-applier-error";
@@ -34,21 +35,21 @@ impl ChannelStatus {
         let Some(row) = rows.iter().find(|row| is_source_channel(row)) else {
             return Ok(None);
         };
-        let text = |name| column_text(row, name).unwrap_or_default();
         let error = |number, message| {
-            (text(number) != "0").then(|| format!("error {}: {}", text(number), text(message)))
+            let [number, message] = [number, message].map(|it| row.text(it));
+            (number != "0").then(|| format!("error {number}: {message}"))
         };
         let mut applier_error = error("Last_SQL_Errno", "Last_SQL_Error");
         if applier_error.is_some() {
             applier_error = worker_error(session).await?.or(applier_error);
         }
         Ok(Some(Self {
-            source: text("Source_UUID").parse().ok(),
-            receiver: text("Replica_IO_Running"),
-            is_applying: text("Replica_SQL_Running") == "Yes",
+            source: row.parse("Source_UUID"),
+            receiver: row.text("Replica_IO_Running"),
+            is_applying: row.has("Replica_SQL_Running", "Yes"),
             has_applier_failed: applier_error.is_some(),
-            retrieved: text("Retrieved_Gtid_Set").parse().unwrap_or_default(),
-            lag_seconds: text("Seconds_Behind_Source").parse().ok(),
+            retrieved: row.parse("Retrieved_Gtid_Set").unwrap_or_default(),
+            lag_seconds: row.parse("Seconds_Behind_Source"),
             error: applier_error
                 .map(|it| format!("{}. {APPLIER_ADVICE}", it.trim_end_matches('.')))
                 .or_else(|| error("Last_IO_Errno", "Last_IO_Error").map(strip_attempt_count)),
@@ -82,8 +83,8 @@ pub(super) async fn last_queued(session: &mut Session) -> Result<Option<Witness>
     );
     let rows = session.query(&query).await?;
     Ok(rows.first().and_then(|row| {
-        let gtid = column_text(row, "gtid")?.parse().ok()?;
-        let microseconds = column_text(row, "microseconds")?.parse().ok()?;
+        let gtid = row.parse("gtid")?;
+        let microseconds = row.parse("microseconds")?;
         Some(Witness::new(gtid, microseconds))
     }))
 }

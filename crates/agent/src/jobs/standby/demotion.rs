@@ -7,6 +7,7 @@
 use std::{fs, sync::Arc, time::Duration};
 
 use gtid::GtidSet;
+use session::{code::ER_NO_SUCH_TABLE, first_text};
 use tokio::time::sleep;
 use wire::MESSAGE_BYTES_MAX;
 use wire::backup::STANDBY_LOCK;
@@ -22,7 +23,7 @@ use crate::error::CommandError;
 use crate::operations::is_serving_writes;
 use crate::options::Options;
 use crate::sql::quote;
-use crate::sql::session::{Session, first_text};
+use crate::sql::session::Session;
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
@@ -30,7 +31,6 @@ use crate::util::schedule::sleep_aligned;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
-const ER_NO_SUCH_TABLE: u16 = 1146;
 const TABLE: &str = "mysql.katazuke_demotions";
 const TABLE_DEFINITION: &str = "(id VARCHAR(63) PRIMARY KEY, cluster_uid VARCHAR(63) NOT NULL, \
      checks BIGINT NOT NULL DEFAULT 0) ENGINE=InnoDB COLLATE=utf8mb4_bin";

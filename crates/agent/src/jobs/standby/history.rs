@@ -5,7 +5,7 @@ use std::{fs, io, path::Path, time::Duration};
 
 use gtid::{Gtid, GtidSet, Uuid};
 use katazuke_core::replication::source_history::{SourceGtids, SourceHistory, Witness};
-use tokio::time::timeout;
+use session::within;
 use wire::layout::BINLOG_BASENAME;
 
 use super::source::{Source, SourceSession};
@@ -119,17 +119,12 @@ async fn look_up(
     gtids: &SourceGtids,
     wanted: &GtidSet,
 ) -> Result<Option<Witness>, CommandError> {
-    let read = async {
-        let skipped = gtids.logged().subtract(wanted);
-        let first = read_until(source.client_options(), &skipped, |_| true).await?;
-        Ok::<_, mysql_async::Error>(first.filter(|it| it.gtid == *wanted))
-    };
-    let cause = match timeout(LOOKUP_TIMEOUT, read).await {
-        Ok(Ok(witness)) => return Ok(witness),
-        Ok(Err(error)) => error.to_string(),
-        Err(_) => format!("no response within {} s", LOOKUP_TIMEOUT.as_secs()),
-    };
-    Err(CommandError::Failed(format!(
-        "failed to read transaction {wanted} from the source's binary log: {cause}"
-    )))
+    let skipped = gtids.logged().subtract(wanted);
+    let read = read_until(source.client_options(), &skipped, |_| true);
+    let first = within(LOOKUP_TIMEOUT, read).await.map_err(|cause| {
+        CommandError::Failed(format!(
+            "failed to read transaction {wanted} from the source's binary log: {cause}"
+        ))
+    })?;
+    Ok(first.filter(|it| it.gtid == *wanted))
 }

@@ -21,12 +21,13 @@ mod source_accounts;
 mod source_state;
 mod writers;
 
+use session::Columns;
 use wire::source::{SourceLink, Writers};
 
 use crate::error::CommandError;
 use crate::operations::CommandSession;
 use crate::options::Options;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError};
 use crate::util::lock;
 use crate::volume::durable;
 
@@ -61,10 +62,7 @@ pub(crate) async fn leave(context: &mut CommandSession<'_>) -> Result<(), Comman
 pub(crate) async fn suspend_scheduler(context: &mut CommandSession<'_>) -> Result<(), SqlError> {
     let query = "SELECT @@global.event_scheduler AS scheduler";
     let rows = context.session.query(query).await?;
-    if rows
-        .iter()
-        .any(|row| column_text(row, "scheduler").as_deref() == Some("ON"))
-    {
+    if rows.iter().any(|row| row.has("scheduler", "ON")) {
         lock(&context.running.state).is_scheduler_suspended = true;
         context.execute("SET GLOBAL event_scheduler=OFF").await?;
     }

@@ -11,6 +11,7 @@ use katazuke_core::{
         source_state::{Sample, SourceTracker},
     },
 };
+use session::first_text;
 use tokio::time::{Instant, sleep};
 use wire::backup::{STANDBY_LOCK, SUPERSEDED_LOCK};
 use wire::source::{SourceLink, Writers};
@@ -27,7 +28,7 @@ use super::{comparison, history, own_gtids, source_state};
 use crate::error::CommandError;
 use crate::operations::CommandSession;
 use crate::operations::replication::stop_receiver;
-use crate::sql::session::{Session, SqlError, first_text};
+use crate::sql::session::{Session, SqlError};
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;

@@ -4,13 +4,14 @@ use std::{fs, io, path::PathBuf, time::Duration};
 
 use gtid::GtidSet;
 use mysql_async::{Conn, Opts, OptsBuilder, Row, SslOpts, prelude::Queryable};
+use session::{Columns, first_text, within};
 use tokio::time::timeout;
 use wire::source::{SOURCE_CA_FILE, SOURCE_CONFIG_FILE, SourceConfig, SourceTls};
 
 use crate::error::{CommandError, failed_to};
 use crate::options::Options;
 use crate::sql::catalog::{self, Catalog};
-use crate::sql::session::{SqlError, first_text};
+use crate::sql::session::SqlError;
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// mysql_async skips the host name check only if the error's text contains `NotValidForName`. The
@@ -140,7 +141,7 @@ async fn is_executing(login: Opts, id: u32) -> bool {
         let row: Option<Row> = conn.query_first(query).await?;
         conn.disconnect().await.map(|()| row.is_some())
     };
-    matches!(timeout(QUERY_TIMEOUT, ask).await, Ok(Ok(true)))
+    matches!(within(QUERY_TIMEOUT, ask).await, Ok(true))
 }
 
 impl SourceSession {
@@ -162,7 +163,7 @@ impl SourceSession {
         let request = async {
             match self.conn.query::<Row, _>(statement).await {
                 Err(mysql_async::Error::Server(error)) => Ok(Err(error.message)),
-                result => result.map(|rows| Ok(rows.iter().map(copy::texts).collect())),
+                result => result.map(|rows| Ok(rows.iter().map(session::texts).collect())),
             }
         };
         with_timeout("query", &self.name, request).await
@@ -186,7 +187,7 @@ impl SourceSession {
         statement: &str,
     ) -> Result<Vec<String>, CommandError> {
         let rows = self.query(statement).await?;
-        Ok(rows.iter().filter_map(|row| row.get_opt(0)?.ok()).collect())
+        Ok(rows.iter().filter_map(|row| row.optional_text(0)).collect())
     }
 
     /// Reads `gtid_executed` or `gtid_purged`.
@@ -204,15 +205,13 @@ async fn with_timeout<T>(
     name: &str,
     request: impl Future<Output = Result<T, mysql_async::Error>>,
 ) -> Result<T, CommandError> {
-    let cause = match timeout(QUERY_TIMEOUT, request).await {
-        Ok(Ok(value)) => return Ok(value),
-        Ok(Err(mysql_async::Error::Server(error))) => error.to_string(),
-        Ok(Err(error)) => root_cause(&error),
-        Err(_) => format!("no response within {} s", QUERY_TIMEOUT.as_secs()),
-    };
-    Err(CommandError::Failed(format!(
-        "failed to {verb} {name}: {cause}"
-    )))
+    within(QUERY_TIMEOUT, request).await.map_err(|error| {
+        let cause = match error.rejection() {
+            Some(rejection) => rejection.to_string(),
+            None => root_cause(&error),
+        };
+        CommandError::Failed(format!("failed to {verb} {name}: {cause}"))
+    })
 }
 
 fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use session::{Columns, code::ER_PLUGIN_IS_NOT_LOADED, texts};
 use syntax::grants::global_privileges;
 
 use super::source::SourceSession;
@@ -10,7 +11,7 @@ use crate::error::CommandError;
 use crate::sql::accounts::user_accounts;
 use crate::sql::catalog::Catalog;
 use crate::sql::quote;
-use crate::sql::session::{Session, SqlError, column_text};
+use crate::sql::session::{Session, SqlError};
 
 /// The privileges that replace `SET_USER_ID` since MySQL 8.2.
 const DEFINER_PRIVILEGES: &str = "SET_ANY_DEFINER,ALLOW_NONEXISTENT_DEFINER";
@@ -18,8 +19,6 @@ const DEFINER_PRIVILEGES: &str = "SET_ANY_DEFINER,ALLOW_NONEXISTENT_DEFINER";
 /// No password has this hash, which MySQL uses for its own reserved accounts.
 const NO_LOGIN: &str = "IDENTIFIED WITH caching_sha2_password \
      AS '$A$005$THISISACOMBINATIONOFINVALIDSALTANDPASSWORDTHATMUSTNEVERBRBEUSED'";
-
-const ER_PLUGIN_IS_NOT_LOADED: u16 = 1524;
 
 struct Account {
     quoted: String,
@@ -54,14 +53,14 @@ impl SourceAccounts {
             .await?;
         let mut accounts = Vec::new();
         for row in source.rows(&query).await? {
-            let name = copy::texts(&row);
+            let name = texts(&row);
             if !names.contains(&name) {
                 continue;
             }
             let [user, host] = name;
             let account = quote::account(&user, &host);
             let mut table_changes = proxy_changes(source, &user, &host).await?;
-            table_changes.extend(column_text(&row, "secondary").map(|hash| {
+            table_changes.extend(row.optional_text("secondary").map(|hash| {
                 (
                     "the secondary password",
                     retain_statement(&user, &host, &hash),
@@ -190,7 +189,7 @@ async fn proxy_changes(
     );
     let rows = source.query(&query).await?;
     let changes = rows.iter().map(|row| {
-        let values = columns.map(|it| quote::literal(&column_text(row, it).unwrap_or_default()));
+        let values = columns.map(|it| quote::literal(&row.text(it)));
         let statement = format!(
             "REPLACE INTO mysql.proxies_priv ({}) VALUES ({})",
             columns.join(", "),

@@ -6,12 +6,12 @@ use katazuke_core::{
     replication::source_history::SourceGtids,
 };
 use mysql_async::Row;
+use session::{Columns, first_text};
 use wire::MESSAGE_BYTES_MAX;
 
 use super::source::SourceSession;
 use crate::error::CommandError;
 use crate::sql::accounts::AGENT_USER;
-use crate::sql::session::{column_text, first_text};
 
 const LAG_STEP_SECONDS: u64 = 10;
 
@@ -85,19 +85,19 @@ pub(super) async fn query_upstream(
     }
     let channel = channels.iter().max_by_key(|row| has_threads(row, "Yes"));
     Ok(channel.map(|row| Upstream::Channel {
-        host: column_text(row, "Source_Host").unwrap_or_default(),
+        host: row.text("Source_Host"),
         is_running: has_threads(row, "Yes"),
     }))
 }
 
 fn has_threads(channel: &Row, state: &str) -> bool {
     ["Replica_IO_Running", "Replica_SQL_Running"]
-        .iter()
-        .all(|column| column_text(channel, column).as_deref() == Some(state))
+        .into_iter()
+        .all(|column| channel.has(column, state))
 }
 
 fn is_reset(channel: &Row) -> bool {
-    let is_empty = |column| column_text(channel, column).is_some_and(|it| it.is_empty());
+    let is_empty = |column| channel.has(column, "");
     has_threads(channel, "No") && is_empty("Source_Log_File") && is_empty("Retrieved_Gtid_Set")
 }
 

@@ -13,6 +13,7 @@ use std::{
 
 use gtid::GtidSet;
 use nix::sys::signal::Signal;
+use session::Columns;
 use tokio::time::sleep;
 use wire::{MysqldExit, MysqldState, RecordRevision, VolumeState};
 
@@ -26,7 +27,7 @@ use crate::mysqld::{init_file, my_cnf, settings};
 use crate::operations::{binlog_filter, loss_detection};
 use crate::options::{ADMIN_PASSWORD_FILE, READER_PASSWORD_FILE};
 use crate::sql::accounts::{self, AGENT_USER, generate_password};
-use crate::sql::session::{Login, Session, SqlError, column_text};
+use crate::sql::session::{Login, Session, SqlError};
 use crate::state::Agent;
 use crate::state::record_store::RecordStore;
 use crate::state::running::RunningMysqld;
@@ -264,10 +265,7 @@ pub(super) async fn reserve_connections(
 ) -> Result<(), SqlError> {
     let statement = "SELECT @@GLOBAL.max_connections AS most, @@GLOBAL.max_user_connections AS one";
     let rows = session.query(statement).await?;
-    let number = |name| {
-        rows.first()
-            .and_then(|row| column_text(row, name)?.parse().ok())
-    };
+    let number = |name| rows.first().and_then(|row| row.parse(name));
     let (Some(max), Some(limit)) = (number("most"), configured.or(number("one"))) else {
         return Err(SqlError::unexpected(
             statement,

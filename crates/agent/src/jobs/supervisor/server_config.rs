@@ -178,13 +178,10 @@ impl ServerConfig {
                         None => state.values.remove(&name),
                     };
                 }
-                Err(SqlError::Statement {
-                    source: mysql_async::Error::Server(error),
-                    ..
-                }) => {
-                    rejected.push(format!("{name} ({})", error.message));
-                }
-                Err(error) => return Err(error),
+                Err(error) => match error.rejection() {
+                    Some(cause) => rejected.push(format!("{name} ({})", cause.message)),
+                    None => return Err(error),
+                },
             }
         }
         if !state.is_reserve_current {

@@ -1,7 +1,9 @@
 //! Finds out who keeps a kind of file from shrinking, and what the user can do.
 
+use session::{column_texts, first_text};
+
 use super::files::{Files, Kind};
-use crate::sql::session::{Session, SqlError, column_texts, first_text};
+use crate::sql::session::{Session, SqlError};
 
 const TEMPORARY_QUERY: &str = "SELECT id FROM information_schema.innodb_session_temp_tablespaces \
      WHERE state='ACTIVE' GROUP BY id HAVING SUM(size) > 1 << 20 ORDER BY SUM(size) DESC LIMIT 3";

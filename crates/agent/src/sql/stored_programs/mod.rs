@@ -7,9 +7,10 @@ mod reach;
 mod row_counts;
 mod stamp;
 
-use std::{borrow::Cow, time::Duration};
+use std::time::Duration;
 
-use mysql_async::{Row, Value};
+use mysql_async::Row;
+use session::Columns;
 
 use super::session::{Session, SqlError};
 pub(crate) use objects::{PROGRAM_QUERIES, TABLE_QUERIES, scan};
@@ -36,7 +37,7 @@ pub(crate) async fn read_grants(
     mut grants: Grants,
 ) -> Result<Grants, SqlError> {
     let add = |row: &Row| {
-        let [kind, user, granted] = std::array::from_fn(|index| text(row, index));
+        let [kind, user, granted] = std::array::from_fn(|index| row.lossy_text(index));
         let (edges, granted) = if kind == "role" {
             (&mut grants.roles, granted.into_owned())
         } else {
@@ -48,12 +49,4 @@ pub(crate) async fn read_grants(
         .for_each_row(GRANT_QUERIES, SCAN_TIMEOUT, add)
         .await?;
     Ok(grants)
-}
-
-/// Empty for NULL. A binary literal in a body need not be valid UTF-8.
-fn text(row: &Row, index: usize) -> Cow<'_, str> {
-    match row.as_ref(index) {
-        Some(Value::Bytes(bytes)) => String::from_utf8_lossy(bytes),
-        _ => Cow::default(),
-    }
 }

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use mysql_async::Row;
+use session::{Columns, code, texts};
 use syntax::sql::tokens;
 
 use super::reach::{Observers, Pattern};
-use super::{SCAN_TIMEOUT, body, text};
+use super::{SCAN_TIMEOUT, body};
 use crate::sql::quote::identifier;
 use crate::sql::session::{Session, SqlError};
 
@@ -31,8 +32,6 @@ pub(crate) const TABLE_QUERIES: &str = "SELECT 'table', table_schema, table_name
      SELECT 'table', unique_constraint_schema, referenced_table_name, \
      CONCAT('`', constraint_schema, '`.'), '' FROM information_schema.referential_constraints \
      WHERE update_rule IN ('CASCADE', 'SET NULL') OR delete_rule IN ('CASCADE', 'SET NULL')";
-/// The schema, table, routine or trigger was dropped during the scan.
-const DROPPED_ERRORS: [u16; 4] = [1049, 1146, 1305, 1360];
 
 /// Takes [`PROGRAM_QUERIES`] or [`TABLE_QUERIES`], and their previous result on this mysqld process.
 pub(crate) async fn scan(
@@ -46,17 +45,17 @@ pub(crate) async fn scan(
         harmless: harmless.iter().map(|it| Pattern::declared(it)).collect(),
         observers: previous.lasting_part(),
     };
-    let add_schema = |row: &Row| collector.add_schema(&text(row, 0));
+    let add_schema = |row: &Row| collector.add_schema(&row.lossy_text(0));
     session
         .for_each_row("SHOW DATABASES", SCAN_TIMEOUT, add_schema)
         .await?;
 
     let mut suspects = Vec::new();
     let add_object = |row: &Row| {
-        let [kind, schema, name] = [0, 1, 2].map(|index| text(row, index).into_owned());
+        let [kind, schema, name] = texts(row);
         let (object, mut body) = (
             Object { kind, schema, name },
-            text(row, 3).to_ascii_lowercase(),
+            row.lossy_text(3).to_ascii_lowercase(),
         );
         collector.add_references(&object, &body);
         let is_program = matches!(object.kind.as_str(), "function" | "procedure" | "trigger");
@@ -67,7 +66,7 @@ pub(crate) async fn scan(
             collector.judge(&object, &tokens(&body, "").collect::<Vec<_>>());
         } else if body::may_be_truncated(&body) || body::is_suspect(&body) {
             let mut hasher = DefaultHasher::new();
-            (&object, &body, text(row, 4)).hash(&mut hasher);
+            (&object, &body, row.lossy_text(4)).hash(&mut hasher);
             let fingerprint = hasher.finish();
             if previous.cleared.contains(&fingerprint) {
                 collector.observers.cleared.insert(fingerprint);
@@ -85,8 +84,8 @@ pub(crate) async fn scan(
         let (schema, name) = (identifier(&object.schema), identifier(&object.name));
         let query = format!("SHOW CREATE {} {schema}.{name}", object.kind);
         let add = |row: &Row| {
-            let definition = text(row, 2).to_ascii_lowercase();
-            let tokens: Vec<&str> = tokens(&definition, &text(row, 1)).collect();
+            let definition = row.lossy_text(2).to_ascii_lowercase();
+            let tokens: Vec<&str> = tokens(&definition, &row.lossy_text(1)).collect();
             let observes = collector.judge(&object, body::without_header(&tokens, &first));
             if body::has_nul(&definition) {
                 collector.add_references(&object, &definition);
@@ -94,8 +93,9 @@ pub(crate) async fn scan(
                 collector.observers.cleared.insert(fingerprint);
             }
         };
+        // The object may have been dropped during the scan.
         if let Err(error) = session.for_each_row(&query, SCAN_TIMEOUT, add).await
-            && !DROPPED_ERRORS.contains(&error.code().ok_or(error)?)
+            && !code::is_missing_object(error.code().ok_or(error)?)
         {
             collector.judge(&object, &[]);
         }

@@ -7,9 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use session::{Columns, first_text, variables_of};
 use syntax::sql::{skip_separators, words};
 
-use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError, first_text, variables_of};
+use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError};
 
 /// The counters come first, so that a counted statement has either ended or is listed.
 const QUERIES: &str = "SHOW GLOBAL STATUS LIKE 'Com\\_%'; \
@@ -81,8 +82,8 @@ impl Stamp {
     ) -> Result<Self, SqlError> {
         let [counters, threads, roles] = session.query_batch(QUERIES, bound).await?;
         let running = threads.iter().filter_map(|row| {
-            let words = definition_words(&super::text(row, 1).to_lowercase())?;
-            Some((row.get_opt(0)?.ok()?, words))
+            let words = definition_words(&row.lossy_text(1).to_lowercase())?;
+            Some((row.parse(0)?, words))
         });
         Ok(Self {
             counters: variables_of(&counters),

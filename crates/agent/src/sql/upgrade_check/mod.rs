@@ -11,17 +11,16 @@ use std::time::Duration;
 
 use mysql_async::Row;
 use server::option_file::OptionFile;
+use session::{Columns, code};
 
 use crate::sql::catalog::Catalog;
 use crate::sql::quote;
-use crate::sql::session::{Login, Session, SqlError, column_text};
+use crate::sql::session::{Login, Session, SqlError};
 use breakage::{Breakage, Findings};
 use definition::{Definition, Hashing, ObjectKind, Schema};
 
 /// The release series that the rules describe.
 pub(crate) const TARGET: &str = "9.7";
-/// The errors of `SHOW CREATE` for a dropped database, table, routine, trigger or event.
-const DROPPED: [u16; 5] = [1049, 1146, 1305, 1360, 1539];
 /// How often a long check tests that mysqld responds, and how long it waits for the response.
 const STALL_TIMEOUT: Duration = Duration::from_mins(1);
 const HASHING_COMPONENT: &str = "component_classic_hashing";
@@ -243,21 +242,20 @@ async fn show_create(
     let name = quote::identifier(name);
     let statement = format!("SHOW CREATE {} {database}.{name}", kind.keyword());
     let rows = match session.rows(&statement).await {
-        Err(error) if error.code().is_some_and(|code| DROPPED.contains(&code)) => return Ok(None),
+        Err(error) if error.code().is_some_and(code::is_missing_object) => return Ok(None),
         rows => rows?,
     };
     let column = kind.statement_column();
     let row = rows.first().ok_or_else(|| missing(column))?;
-    let text = row.get_opt(column).and_then(Result::ok);
     Ok(Some(Definition {
         kind,
-        text: text.ok_or_else(|| missing(column))?,
-        sql_mode: column_text(row, "sql_mode").unwrap_or_default(),
+        text: row.bytes(column).ok_or_else(|| missing(column))?.to_vec(),
+        sql_mode: row.text("sql_mode"),
     }))
 }
 
 fn required(row: &Row, column: &str) -> Result<String, SqlError> {
-    column_text(row, column).ok_or_else(|| missing(column))
+    row.optional_text(column).ok_or_else(|| missing(column))
 }
 
 fn missing(column: &str) -> SqlError {

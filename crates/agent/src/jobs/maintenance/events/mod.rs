@@ -10,6 +10,7 @@ pub(crate) mod overdue;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use mysql_async::Row;
+use session::{Columns, code::ER_NO_SUCH_TABLE};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{CHECK_INTERVAL, IDLE_DELAY, RETRY_INTERVAL};
@@ -17,7 +18,7 @@ use crate::error::CommandError;
 use crate::operations::is_serving_writes;
 use crate::sql::definition_changes::DefinitionChanges;
 use crate::sql::quote;
-use crate::sql::session::{SESSION_SETTINGS, Session, SqlError, column_text};
+use crate::sql::session::{SESSION_SETTINGS, Session, SqlError};
 use crate::sql::stored_programs::Statements;
 use crate::sql_objects::event_privileges::could_impersonate_definer;
 use crate::state::Agent;
@@ -35,7 +36,6 @@ const READ_DURATION_PER_EVENT_MAX: Duration = Duration::from_micros(100);
 const REREAD_INTERVAL_MIN: Duration = Duration::from_mins(5);
 const REREAD_INTERVAL_PER_READ_DURATION: u32 = 1000;
 const SWITCHOVER_TIMEOUT: Duration = Duration::from_millis(500);
-const ER_NO_SUCH_TABLE: u16 = 1146;
 
 const TABLE: &str = "mysql.katazuke_events";
 const TABLE_DEFINITION: &str = "(event_schema VARCHAR(64), event_name VARCHAR(64), \
@@ -107,21 +107,20 @@ fn next_step(origin: Origin, live: Status, recorded: Option<Status>) -> Step {
 
 fn parse_status(row: &Row) -> Option<(EventName, Status)> {
     let name = EventName {
-        schema: column_text(row, "event_schema")?,
-        name: column_text(row, "event_name")?,
+        schema: row.optional_text("event_schema")?,
+        name: row.optional_text("event_name")?,
     };
     let status = Status {
-        enabled: column_text(row, "enabled")? == "1",
-        altered: column_text(row, "altered")?.parse().ok()?,
+        enabled: row.optional_text("enabled")? == "1",
+        altered: row.parse("altered")?,
     };
     Some((name, status))
 }
 
 fn parse_origin(row: &Row) -> Origin {
-    let has = |column: &str, value: &str| column_text(row, column).as_deref() == Some(value);
-    if has("overdue", "1") && has("enabled", "0") {
+    if row.is_true("overdue") && row.has("enabled", "0") {
         Origin::Overdue
-    } else if has("inherited", "0") {
+    } else if row.has("inherited", "0") {
         Origin::ThisServer
     } else {
         Origin::Replicated
@@ -136,8 +135,7 @@ async fn prepare_alter(
     row: &Row,
     status: &str,
 ) -> Result<String, CommandError> {
-    let column = |name| column_text(row, name).unwrap_or_default();
-    let definer = column("definer");
+    let definer = row.text("definer");
     let (user, host) = definer.rsplit_once('@').unwrap_or((&definer, ""));
     let alter = format!(
         "ALTER DEFINER={} EVENT {}.{} {status}",
@@ -145,7 +143,7 @@ async fn prepare_alter(
         quote::identifier(&event.schema),
         quote::identifier(&event.name),
     );
-    let charset = column("charset");
+    let charset = row.text("charset");
     if !alter.is_ascii() && !charset.starts_with("utf8") {
         return Err(CommandError::Failed(format!(
             "`{alter}` must be run manually, with character set {charset}"
@@ -154,7 +152,7 @@ async fn prepare_alter(
     let set_charset = format!(
         "SET SESSION character_set_client={}, SESSION collation_connection={}",
         quote::literal(&charset),
-        quote::literal(&column("collation_name")),
+        quote::literal(&row.text("collation_name")),
     );
     session.execute(&set_charset).await?;
     Ok(alter)
@@ -279,7 +277,7 @@ impl Monitor<'_> {
             let Some(row) = reconciler.read_if_unchanged(event, *status).await? else {
                 continue;
             };
-            let definer = column_text(&row, "definer").unwrap_or_default();
+            let definer = row.text("definer");
             if could_impersonate_definer(&mut reconciler.session, &event.schema, &definer).await? {
                 survey.manual.push(event.qualified());
                 continue;
@@ -321,7 +319,7 @@ impl<'a> EventReconciler<'a> {
         let mut first_end = Duration::MAX;
         let add = |row: &Row| {
             events.extend(parse_status(row).map(|(event, live)| (event, live, parse_origin(row))));
-            if let Some(seconds) = column_text(row, "seconds_left").and_then(|it| it.parse().ok()) {
+            if let Some(seconds) = row.parse("seconds_left") {
                 first_end = first_end.min(Duration::from_secs(seconds));
             }
         };

@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 
 use mysql_async::Row;
+use session::Columns;
 
 use super::finding::ERRORS_AFTER_AUTHENTICATION;
 use crate::sql::accounts::{ADMIN_USER, AGENT_USER, READER_USER, is_replication_user};
 use crate::sql::quote;
-use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError, column_text};
+use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError};
 
 /// An error that has occurred since the previous reading.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,8 +74,8 @@ impl ErrorCounters {
 }
 
 fn parse(row: &Row) -> Option<(u16, u64)> {
-    let code = column_text(row, "code")?.parse().ok()?;
-    Some((code, column_text(row, "raised")?.parse().ok()?))
+    let code = row.parse("code")?;
+    Some((code, row.parse("raised")?))
 }
 
 fn first_increase(before: &Counts, after: &Counts) -> Option<u16> {

@@ -1,8 +1,10 @@
 //! Finds the stored objects that `RENAME USER` of the application account has left without a definer.
 
+use session::{Columns, column_texts};
+
 use crate::sql::app_account::AppAccount;
 use crate::sql::quote;
-use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError, column_text, column_texts};
+use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError};
 use crate::util::{NAMES_MAX, list_names};
 
 /// The table of `information_schema`, its columns for the schema and the name, and the condition that
@@ -48,9 +50,10 @@ impl MissingDefiners {
         });
         let queries = queries.join("; ");
         let results: [_; 4] = session.query_batch(&queries, STATEMENT_TIMEOUT).await?;
-        let objects = results.iter().flatten().map(|row| {
-            ["host", "kind", "db", "name"].map(|it| column_text(row, it).unwrap_or_default())
-        });
+        let objects = results
+            .iter()
+            .flatten()
+            .map(|row| ["host", "kind", "db", "name"].map(|it| row.text(it)));
         let objects: Vec<_> = objects.collect();
         let Some([host, ..]) = objects.first() else {
             self.0 = existing;

@@ -9,19 +9,22 @@ mod trial;
 
 use std::time::Duration;
 
+use session::code::{
+    ER_ACCESS_DENIED_ERROR, ER_ACCOUNT_HAS_BEEN_LOCKED, ER_BAD_DB_ERROR, ER_CON_COUNT_ERROR,
+    ER_TOO_MANY_USER_CONNECTIONS,
+};
+use session::first_text;
 use tokio::time::Instant;
 use wire::application::State;
 
 use super::CHECK_INTERVAL;
 use crate::error::CommandError;
-use crate::mysqld::app_login::{
-    AppLogin, ER_ACCESS_DENIED_ERROR, ER_BAD_DB_ERROR, ER_CON_COUNT_ERROR, Outcome,
-};
+use crate::mysqld::app_login::{AppLogin, Outcome};
 use crate::mysqld::credentials::Credentials;
 use crate::operations::is_serving_writes;
 use crate::sql::app_account::{AppAccount, AppAccounts};
 use crate::sql::quote;
-use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError, first_text};
+use crate::sql::session::{STATEMENT_TIMEOUT, Session, SqlError};
 use crate::sql_objects;
 use crate::state::Agent;
 use crate::state::running::RunningMysqld;
@@ -281,7 +284,7 @@ impl<'a> LoginMonitor<'a> {
         );
         let (code, cause) = if accounts.managed().all(|it| it.is_locked) {
             let cause = "the account is locked".to_owned();
-            (finding::ER_ACCOUNT_HAS_BEEN_LOCKED, cause)
+            (ER_ACCOUNT_HAS_BEEN_LOCKED, cause)
         } else if self.session.query(&query).await?.is_empty() {
             let cause = format!("the database {} does not exist", app.database);
             (ER_BAD_DB_ERROR, cause)
@@ -299,10 +302,7 @@ impl<'a> LoginMonitor<'a> {
         error: &str,
     ) -> Result<Finding, SqlError> {
         let mut advice = finding::advice(code).to_owned();
-        if matches!(
-            code,
-            ER_CON_COUNT_ERROR | finding::ER_TOO_MANY_USER_CONNECTIONS
-        ) {
+        if matches!(code, ER_CON_COUNT_ERROR | ER_TOO_MANY_USER_CONNECTIONS) {
             let query = "SELECT CONCAT('max_user_connections is ', @@global.max_user_connections, \
                  ' and max_connections is ', @@global.max_connections) AS limits";
             let limits = first_text(&self.session.query(query).await?, "limits");

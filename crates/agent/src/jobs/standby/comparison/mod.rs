@@ -11,6 +11,7 @@ use std::time::Duration;
 use compare::{Comparer, Servers};
 use dial::Backoff;
 use mysql_async::OptsBuilder;
+use session::column_texts;
 use tokio::time::{Instant, sleep};
 use wire::demotion::PeerVerdict;
 use wire::source::{Comparison, SourceState};
@@ -21,7 +22,7 @@ use crate::jobs::comparison::digests;
 use crate::options::Options;
 use crate::sql::accounts::user_accounts;
 use crate::sql::quote;
-use crate::sql::session::{Session, column_text};
+use crate::sql::session::Session;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
 use requests::Requests;
@@ -94,10 +95,7 @@ async fn serve(options: &Options, running: &RunningMysqld) {
         let mut session = Session::lazy(running.login.clone());
         match session.query("SELECT @@server_uuid AS uuid").await {
             Ok(rows) => {
-                break rows
-                    .iter()
-                    .filter_map(|it| column_text(it, "uuid"))
-                    .collect();
+                break column_texts(&rows, "uuid");
             }
             Err(error) => tracing::warn!(%error, "failed to read server_uuid for the comparison"),
         }

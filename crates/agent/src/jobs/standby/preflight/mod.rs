@@ -11,6 +11,7 @@ pub(crate) mod warnings;
 use std::collections::{BTreeMap, BTreeSet};
 
 use gtid::GtidSet;
+use session::{first_text, variables_of};
 use syntax::grants::{Line, global_privileges};
 use syntax::system_databases::SYSTEM_DATABASES;
 use wire::{
@@ -21,7 +22,7 @@ use wire::{
 use super::source::SourceSession;
 use crate::error::CommandError;
 use crate::sql::catalog::Catalog;
-use crate::sql::session::{SqlError, first_text, variables_of};
+use crate::sql::session::SqlError;
 use accounts::Accounts;
 use report::{Finding, Report};
 use settings::Retention;
@@ -341,11 +342,7 @@ fn keep_going<T: Default>(
     subject: &str,
     report: &mut Report,
 ) -> Result<T, SqlError> {
-    let Err(SqlError::Statement {
-        source: mysql_async::Error::Server(error),
-        ..
-    }) = &result
-    else {
+    let Some(error) = result.as_ref().err().and_then(SqlError::rejection) else {
         return result;
     };
     let message = format!(

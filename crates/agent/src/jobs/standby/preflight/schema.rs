@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use session::code;
 use syntax::system_databases::SYSTEM_DATABASES_SQL;
 use wire::source::SeedMethod;
 
@@ -12,8 +13,6 @@ use crate::sql::catalog::Catalog;
 use crate::sql::session::SqlError;
 use crate::sql::{quote, upgrade_check};
 
-/// The errors of `SHOW CREATE TABLE` for a dropped database or table, and for a missing privilege.
-const UNREADABLE: [u16; 4] = [1049, 1146, 1044, 1142];
 /// MySQL's own systems are 0 and those of EPSG.
 const CUSTOM_SYSTEMS_QUERY: &str = "SELECT srs_id \
      FROM information_schema.st_spatial_reference_systems WHERE srs_id<>0 \
@@ -224,7 +223,8 @@ impl Defects {
             let [database, table] = [database, table].map(|it| quote::identifier(&it));
             let statement = format!("SHOW CREATE TABLE {database}.{table}");
             let rows = match source.texts(&statement).await {
-                Err(error) if error.code().is_some_and(|it| UNREADABLE.contains(&it)) => continue,
+                Err(error) if error.code().is_some_and(code::is_missing_object) => continue,
+                Err(error) if error.code().is_some_and(code::is_access_denied) => continue,
                 rows => rows?,
             };
             for [_, definition] in rows {
