@@ -159,16 +159,22 @@ pub(crate) async fn reconcile_accounts(
     done
 }
 
+/// The user names of the rows in `mysql.user` that meet an SQL condition.
+pub(crate) async fn users_where(
+    session: &mut Session,
+    condition: &str,
+) -> Result<Vec<String>, SqlError> {
+    let query = format!("SELECT user AS user FROM mysql.user WHERE {condition}");
+    Ok(column_texts(&session.query(&query).await?, "user"))
+}
+
 /// Whether exactly the accounts of `peers` are unlocked.
 pub(crate) async fn unlocked_accounts_match(
     session: &mut Session,
     peers: &[ReplicationAccount],
 ) -> Result<bool, SqlError> {
-    let query = format!(
-        "SELECT user AS user FROM mysql.user WHERE {} AND account_locked='N'",
-        is_replication_account()
-    );
-    let unlocked: BTreeSet<String> = column_texts(&session.query(&query).await?, "user");
+    let condition = format!("{} AND account_locked='N'", is_replication_account());
+    let unlocked = BTreeSet::from_iter(users_where(session, &condition).await?);
     let desired = peers.iter().map(|peer| peer.user.clone()).collect();
     Ok(unlocked == desired)
 }
@@ -185,9 +191,7 @@ async fn apply_account_changes(
     for statement in peers.iter().flat_map(ReplicationAccount::enable_statements) {
         session.execute(&statement).await?;
     }
-    let condition = is_replication_account();
-    let query = format!("SELECT user AS user FROM mysql.user WHERE {condition}");
-    let mut others: Vec<String> = column_texts(&session.query(&query).await?, "user");
+    let mut others = users_where(session, &is_replication_account()).await?;
     others.retain(|user| peers.iter().all(|peer| peer.user != *user));
     for user in &others {
         let account = quote::account(user, "%");
@@ -327,6 +331,10 @@ pub(crate) fn from_client_sessions() -> String {
 
 /// SQL condition for the current application account in `mysql.user`.
 pub(crate) const IS_APP_ACCOUNT: &str = "user_attributes->>'$.metadata.katazuke_app'='current'";
+
+/// SQL condition for the mark on the account of an external semi-sync replica that the agent locked.
+pub(crate) const HAS_LOCK_MARK: &str =
+    "JSON_CONTAINS_PATH(user_attributes, 'one', '$.metadata.katazuke')";
 
 /// The user attribute with the UID of the MySQLUser that owns an account.
 pub(crate) const OWNER_ATTRIBUTE: &str = "katazuke_user";

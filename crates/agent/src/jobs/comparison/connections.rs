@@ -10,13 +10,12 @@ use mysql_async::{Conn, Opts, OptsBuilder, prelude::Queryable};
 use session::within;
 use tokio::{sync::mpsc, time::timeout};
 
+use crate::sql::accounts::HAS_LOCK_MARK;
+
 /// The server's defaults must not keep a transaction open or reject a query.
 const SESSION_SETTINGS: &str = "SET SESSION autocommit=1, sql_big_selects=1, \
      max_execution_time=0, sql_select_limit=18446744073709551615";
 const WATCH_INTERVAL: Duration = Duration::from_millis(100);
-/// An agent locks and marks the account of an external semi-sync replica on its own server only.
-const LOCAL_USERS_QUERY: &str = "SELECT user FROM mysql.user \
-     WHERE JSON_CONTAINS_PATH(user_attributes, 'one', '$.metadata.katazuke')";
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why a step did not finish. The connections are unusable afterward.
@@ -91,10 +90,11 @@ impl Connections {
         let servers = Servers::connect_instances(primary.1, replicas, load_percent).await?;
         let (sender, interruptions) = mpsc::unbounded_channel();
         let readers = servers.connection_ids();
+        // An agent locks and marks the account of an external semi-sync replica on its own server only.
+        let query = format!("SELECT user FROM mysql.user WHERE {HAS_LOCK_MARK}");
         let mut local_users = BTreeSet::new();
         for (server, mut connection) in watchers {
-            local_users
-                .extend(limit(server, connection.query::<String, _>(LOCAL_USERS_QUERY)).await?);
+            local_users.extend(limit(server, connection.query::<String, _>(&query)).await?);
             if let Some((_, reader)) = readers.iter().find(|it| it.0 == server) {
                 tokio::spawn(watch(server, connection, *reader, sender.clone()));
             }

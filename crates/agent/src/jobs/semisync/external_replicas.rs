@@ -11,7 +11,7 @@ use session::Columns;
 
 use crate::mysqld::credentials::Credentials;
 use crate::options::Options;
-use crate::sql::accounts::{ignore_unknown_thread, is_replication_user};
+use crate::sql::accounts::{HAS_LOCK_MARK, ignore_unknown_thread, is_replication_user};
 use crate::sql::observe::{QueryTimeout, query_rows};
 use crate::sql::session::{Session, SqlError};
 use crate::sql::{dump_threads, quote};
@@ -29,9 +29,6 @@ const SEMI_SYNC_REPLICAS_QUERY: &str = "SELECT STRAIGHT_JOIN processlist_id AS i
      WHERE processlist_command LIKE 'Binlog Dump%'";
 /// The attribute marks accounts that the agent locked.
 const LOCK_CLAUSE: &str = "ACCOUNT LOCK ATTRIBUTE '{\"katazuke\": \"it acknowledged commits\"}'";
-const LOCKED_ACCOUNTS_QUERY: &str = "SELECT user AS user, host AS host FROM mysql.user \
-     WHERE account_locked = 'Y' \
-     AND JSON_CONTAINS_PATH(user_attributes, 'one', '$.metadata.katazuke')";
 
 #[derive(Debug)]
 pub(crate) struct ExternalReplica {
@@ -144,12 +141,8 @@ async fn lock_and_disconnect(
         .collect();
     users.sort_unstable();
     users.dedup();
-    let accounts = format!(
-        "SELECT user AS user, host AS host FROM mysql.user \
-         WHERE user IN ({})",
-        quote::literals(users)
-    );
-    let accounts = query_accounts(session, &accounts).await?;
+    let condition = format!("user IN ({})", quote::literals(users));
+    let accounts = accounts_where(session, &condition).await?;
     // A binlogged statement would block all logins while waiting for an acknowledgement.
     session.execute("SET SESSION sql_log_bin=0").await?;
     for account in &accounts {
@@ -176,11 +169,13 @@ async fn lock_and_disconnect(
 }
 
 pub(crate) async fn locked_accounts(session: &mut Session) -> Result<Vec<String>, SqlError> {
-    query_accounts(session, LOCKED_ACCOUNTS_QUERY).await
+    let condition = format!("account_locked = 'Y' AND {HAS_LOCK_MARK}");
+    accounts_where(session, &condition).await
 }
 
-async fn query_accounts(session: &mut Session, statement: &str) -> Result<Vec<String>, SqlError> {
-    let rows = session.query(statement).await?;
+async fn accounts_where(session: &mut Session, condition: &str) -> Result<Vec<String>, SqlError> {
+    let query = format!("SELECT user AS user, host AS host FROM mysql.user WHERE {condition}");
+    let rows = session.query(&query).await?;
     Ok(rows
         .iter()
         .filter_map(|row| {

@@ -5,13 +5,12 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use session::column_texts;
 use wire::demotion::PeerVerdict;
 
 use crate::error::CommandError;
 use crate::mysqld::app_login::AppLogin;
 use crate::mysqld::credentials::Credentials;
-use crate::sql::accounts::IS_APP_ACCOUNT;
+use crate::sql::accounts::{IS_APP_ACCOUNT, users_where};
 use crate::sql::app_account::AppAccounts;
 use crate::sql::session::{STATEMENT_TIMEOUT, Session};
 use crate::state::{Agent, running::RunningMysqld};
@@ -96,8 +95,7 @@ impl AppLoginCheck {
         running: &RunningMysqld,
         local: &mut Session,
     ) -> Result<Option<&'static str>, CommandError> {
-        let query = format!("SELECT user AS user FROM mysql.user WHERE {IS_APP_ACCOUNT}");
-        let users: Vec<String> = column_texts(&local.query(&query).await?, "user");
+        let users = users_where(local, IS_APP_ACCOUNT).await?;
         if users.is_empty() {
             return Ok(None);
         }
