@@ -1,15 +1,15 @@
 //! Runs that are stopped, deleted, disallowed or lose their controller leave no fault active.
 
-use crate::world::{ClusterModel, FAIL, FREEZE, KILL};
+use crate::world::{FAIL, FREEZE, KILL, RunModel};
 use api::{RunPhase, Verdict};
 use gameday::observed::ClusterMode;
-use jiff::Timestamp;
+use gameday_model::ActiveFault;
 use wire::AgentFault;
 
 /// Aborts the run in each way, at every second of its duration.
 #[test]
 fn abort_at_any_time_reverts_faults() {
-    let ends: [fn(&mut ClusterModel); 7] = [
+    let ends: [fn(&mut RunModel); 7] = [
         |world| world.spec.stop = true,
         |world| world.is_deleted = true,
         |world| world.allowed.blast_class_max = 0,
@@ -20,18 +20,18 @@ fn abort_at_any_time_reverts_faults() {
     ];
     for drills in [FREEZE, FAIL] {
         let mut undone = 0;
-        let mut running = ClusterModel::with_drills(drills);
+        let mut running = RunModel::with_drills(drills);
         for second in 0..200 {
             for end in ends {
                 let mut world = running.clone();
-                undone += usize::from(world.has_active_fault());
+                undone += usize::from(world.cluster.has_active_fault());
                 end(&mut world);
                 world.settle();
                 // The operator polls once a second.
                 world.tick();
                 world.settle();
                 assert!(
-                    !world.has_active_fault() && !world.has_finalizer,
+                    !world.cluster.has_active_fault() && !world.has_finalizer,
                     "second {second}"
                 );
                 let Some(verdict) = world.status().verdict else {
@@ -54,16 +54,23 @@ fn abort_at_any_time_reverts_faults() {
 /// Two runs for one cluster: the second is stopped while it waits for the first.
 #[test]
 fn stopping_waiting_run_keeps_faults_of_other_runs() {
-    let mut world = ClusterModel::with_drills(KILL);
+    let mut world = RunModel::with_drills(KILL);
     world.spec.run.approval = api::ApprovalMode::Manual;
     world.settle();
     assert_eq!(world.status().phase, RunPhase::Waiting);
-    let freeze = AgentFault::Freeze { seconds: 600 };
-    let other_fault = ("run-2/freeze/shop-0".to_owned(), freeze, Timestamp::MAX);
-    world.servers[0].active.push(other_fault.clone());
+    let other_fault = ActiveFault {
+        id: "run-2/freeze/shop-0".to_owned(),
+        fault: AgentFault::Freeze { seconds: 600 },
+        since: world.cluster.now,
+    };
+    world.cluster.servers[0].active.push(other_fault.clone());
     world.spec.stop = true;
     let transcript = world.run_to_completion();
-    assert_eq!(world.servers[0].active, [other_fault], "{transcript}");
+    assert_eq!(
+        world.cluster.servers[0].active,
+        [other_fault],
+        "{transcript}"
+    );
     assert_eq!(world.status().verdict, Some(Verdict::Refused));
 }
 
@@ -73,20 +80,16 @@ fn reverts_fault_on_scaled_down_instance() {
     let drills = r#"[
         {"name": "freeze", "scenario": "FreezeMysqld", "target": "Replica", "lasts": "2m"}
     ]"#;
-    let mut world = ClusterModel::with_drills(drills);
-    world.servers.push(world.servers[2].clone());
-    world.servers[3].name = "shop-3".to_owned();
+    let mut world = RunModel::with_drills(drills);
+    world.cluster.scale(4);
     world.replicas = 4;
     // The third of three replicas.
     world.spec.seed = 2;
-    while !world.has_active_fault() {
-        world.settle();
-        world.tick();
-    }
+    world.run_until(|world| world.cluster.has_active_fault());
     world.replicas = 3;
     let transcript = world.settle().join("\n");
     assert!(transcript.contains("undo shop-3"), "{transcript}");
-    assert!(!world.has_active_fault() && !world.has_finalizer);
+    assert!(!world.cluster.has_active_fault() && !world.has_finalizer);
     let status = world.status();
     assert_eq!(status.verdict, Some(Verdict::Aborted));
     let reason = "Instance shop-3 is being removed from cluster shop while it has an active fault. Start a new run after the maintenance.";
@@ -101,7 +104,7 @@ fn controller_crash_at_any_step_leaves_no_fault() {
         let mut aborted = 0;
         let mut steps = 0;
         for (crash_step, is_done) in (0..).flat_map(|step| [(step, false), (step, true)]) {
-            let mut world = ClusterModel::with_drills(drills);
+            let mut world = RunModel::with_drills(drills);
             if !run_until_crash(&mut world, crash_step, is_done) {
                 break;
             }
@@ -109,16 +112,16 @@ fn controller_crash_at_any_step_leaves_no_fault() {
             for _ in 0..150 {
                 world.tick();
             }
-            assert!(!world.has_active_fault(), "step {crash_step}");
+            assert!(!world.cluster.has_active_fault(), "step {crash_step}");
             world.writer = world.writer.filter(|_| world.verified);
             let transcript = world.run_to_completion();
             let status = world.status();
             assert!(
-                world.injected.len() <= most,
+                world.cluster.injected.len() <= most,
                 "{:?}\n{transcript}",
-                world.injected
+                world.cluster.injected
             );
-            assert!(!world.has_active_fault() && !world.has_finalizer);
+            assert!(!world.cluster.has_active_fault() && !world.has_finalizer);
             assert_eq!(status.phase, RunPhase::Finished);
             aborted += usize::from(status.verdict == Some(Verdict::Aborted));
         }
@@ -127,7 +130,7 @@ fn controller_crash_at_any_step_leaves_no_fault() {
 }
 
 /// Runs until just before or after the given step. Returns false if the run has fewer steps.
-fn run_until_crash(world: &mut ClusterModel, crash_step: usize, is_done: bool) -> bool {
+fn run_until_crash(world: &mut RunModel, crash_step: usize, is_done: bool) -> bool {
     let mut step = 0;
     let mut last = None;
     loop {
@@ -153,21 +156,18 @@ fn run_until_crash(world: &mut ClusterModel, crash_step: usize, is_done: bool) -
 }
 
 /// The seconds for which an unreachable agent delays the deletion of a run.
-fn deletion_delay_seconds(world: &mut ClusterModel) -> i64 {
-    while !world.has_active_fault() {
-        world.settle();
-        world.tick();
-    }
-    world.unreachable_agent = Some(0);
+fn deletion_delay_seconds(world: &mut RunModel) -> i64 {
+    world.run_until(|world| world.cluster.has_active_fault());
+    world.cluster.servers[0].is_unresponsive = true;
     world.is_deleted = true;
-    let started = world.now;
+    let started = world.cluster.now;
     world.run_to_completion();
-    world.now.duration_since(started).as_secs()
+    world.cluster.now.duration_since(started).as_secs()
 }
 
 #[test]
 fn unreachable_agent_delays_deletion_until_fault_expires() {
-    let mut world = ClusterModel::with_drills(FREEZE);
+    let mut world = RunModel::with_drills(FREEZE);
     let held = deletion_delay_seconds(&mut world);
     assert!((120..=190).contains(&held), "held for {held} s");
     let findings = world.status().findings;
@@ -183,16 +183,13 @@ fn unreachable_agent_delays_deletion_until_fault_expires() {
 #[test]
 fn failed_revert_delays_deletion_until_fault_expires() {
     for (drills, longest) in [(FREEZE, 120..=190), (KILL, 50..=65)] {
-        let mut world = ClusterModel::with_drills(drills);
-        world.never_reverts_faults = true;
-        while !world.has_active_fault() {
-            world.settle();
-            world.tick();
-        }
+        let mut world = RunModel::with_drills(drills);
+        world.cluster.never_reverts_faults = true;
+        world.run_until(|world| world.cluster.has_active_fault());
         world.is_deleted = true;
-        let started = world.now;
+        let started = world.cluster.now;
         world.run_to_completion();
-        let held = world.now.duration_since(started).as_secs();
+        let held = world.cluster.now.duration_since(started).as_secs();
         assert!(longest.contains(&held), "{drills}: held for {held} s");
         let findings = world.status().findings;
         assert!(findings[0].text.contains("shop-0"), "{findings:?}");
@@ -202,7 +199,7 @@ fn failed_revert_delays_deletion_until_fault_expires() {
 /// Deleting the Pods also removes their agents and faults.
 #[test]
 fn terminating_namespace_skips_unreachable_agents() {
-    let mut world = ClusterModel::with_drills(FREEZE);
+    let mut world = RunModel::with_drills(FREEZE);
     world.is_namespace_terminating = true;
     let held = deletion_delay_seconds(&mut world);
     assert!(held <= 2, "held for {held} s");

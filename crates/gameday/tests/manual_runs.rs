@@ -1,6 +1,6 @@
 //! Manual runs, including the reproduction command in a finding.
 
-use crate::world::ClusterModel;
+use crate::world::RunModel;
 use api::{GameDaySpec, Verdict};
 use gameday::manual_run_spec;
 use jiff::{SignedDuration, Timestamp};
@@ -21,7 +21,7 @@ fn run_manually(selection: (Option<&str>, Option<i64>)) -> (Vec<String>, Vec<Str
     let (drill, seed) = selection;
     let now = START_TIME.parse().unwrap();
     let run = manual_run_spec("weekly", &weekly_spec(), drill, seed, now).unwrap();
-    let mut world = ClusterModel::from_spec(run);
+    let mut world = RunModel::from_spec(run);
     world.lost_write_at = Some(Timestamp::MAX);
     world.run_to_completion();
     let status = world.status();
@@ -67,8 +67,8 @@ fn manual_run_uses_game_day_window() {
         run.end_by.as_ref().unwrap().0,
         now + SignedDuration::from_hours(1)
     );
-    let mut world = ClusterModel::from_spec(run);
-    world.now = now + SignedDuration::from_hours(72);
+    let mut world = RunModel::from_spec(run);
+    world.cluster.now = now + SignedDuration::from_hours(72);
     world.run_to_completion();
     assert_eq!(world.status().verdict, Some(Verdict::Refused));
 }

@@ -1,17 +1,17 @@
 //! Runs that are refused or delayed by permissions, cluster health or other runs.
 
-use crate::world::{ClusterModel, FAIL, KILL};
+use crate::world::{FAIL, KILL, RunModel};
 use api::{RunPhase, Verdict};
 use gameday::observed::{ClusterMode, ConcurrentRun, NamespaceOptIn};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 #[test]
 fn refuses_run_without_operator_leader() {
-    let mut world = ClusterModel::with_drills(KILL);
+    let mut world = RunModel::with_drills(KILL);
     world.has_operator_leader = false;
     world.run_to_completion();
     let status = world.status();
-    assert!(world.injected.is_empty());
+    assert!(world.cluster.injected.is_empty());
     assert_eq!(status.verdict, Some(Verdict::Refused));
     let reason = status.why.unwrap();
     assert!(
@@ -33,14 +33,14 @@ fn operator_fault_excludes_other_faults() {
         (FAIL, false, true),
         (FAIL, true, true),
     ] {
-        let mut world = ClusterModel::with_drills(drills);
+        let mut world = RunModel::with_drills(drills);
         world.concurrent_runs = vec![other(targets_operator)];
         for _ in 0..100 {
             world.settle();
             world.tick();
         }
         assert_eq!(
-            world.injected.is_empty(),
+            world.cluster.injected.is_empty(),
             waits,
             "{drills} {targets_operator}"
         );
@@ -52,7 +52,7 @@ fn operator_fault_excludes_other_faults() {
 
 #[test]
 fn run_waits_for_maintenance() {
-    let mut world = ClusterModel::with_drills(KILL);
+    let mut world = RunModel::with_drills(KILL);
     world.mode = ClusterMode::Paused;
     world.settle();
     let status = world.status();
@@ -71,7 +71,7 @@ fn run_waits_for_maintenance() {
 
 #[test]
 fn refusal_names_failed_check() {
-    type Change = fn(&mut ClusterModel);
+    type Change = fn(&mut RunModel);
     let cases: [(Change, &str); 9] = [
         (
             |world| world.allowed.globally_enabled = false,
@@ -85,11 +85,11 @@ fn refusal_names_failed_check() {
             |world| world.allowed.blast_class_max = 1,
             "allows blast class 1 at most",
         ),
-        (|world| world.servers.truncate(2), "has 2 instances"),
+        (|world| world.cluster.servers.truncate(2), "has 2 instances"),
         (|world| world.spec.stop = true, "stopped"),
         (|world| world.is_deleted = true, "deleted"),
         (
-            |world| world.spec.end_by = Some(Time(world.now)),
+            |world| world.spec.end_by = Some(Time(world.cluster.now)),
             "The run's window ended",
         ),
         (
@@ -98,14 +98,14 @@ fn refusal_names_failed_check() {
         ),
         (
             |world| {
-                world.spec = ClusterModel::with_drills(FAIL).spec;
-                world.operator = None;
+                world.spec = RunModel::with_drills(FAIL).spec;
+                world.allows_operator_faults = false;
             },
             "list shop in KATAZUKE_OPERATOR_FAULTS",
         ),
     ];
     for (change, reason) in cases {
-        let mut world = ClusterModel::with_drills(KILL);
+        let mut world = RunModel::with_drills(KILL);
         change(&mut world);
         let transcript = world.run_to_completion();
         assert_eq!(transcript.lines().count(), 1, "{transcript}");
@@ -117,7 +117,7 @@ fn refusal_names_failed_check() {
 
 #[test]
 fn run_waits_for_approval() {
-    let mut world = ClusterModel::with_drills(KILL);
+    let mut world = RunModel::with_drills(KILL);
     world.spec.run.approval = api::ApprovalMode::Manual;
     world.settle();
     assert_eq!(world.status().phase, RunPhase::Waiting);
@@ -131,7 +131,7 @@ fn run_waits_for_approval() {
 #[test]
 fn expired_run_keeps_wait_reason() {
     for end in [None, Some("2026-01-06T02:00:00Z")] {
-        let mut world = ClusterModel::with_drills(KILL);
+        let mut world = RunModel::with_drills(KILL);
         world.spec.end_by = end.map(|end| Time(end.parse().unwrap()));
         world.mode = ClusterMode::Paused;
         let transcript = world.run_to_completion();
@@ -146,11 +146,11 @@ fn expired_run_keeps_wait_reason() {
 
 #[test]
 fn manual_approval_has_no_default_deadline() {
-    let mut world = ClusterModel::with_drills(KILL);
+    let mut world = RunModel::with_drills(KILL);
     world.spec.run.approval = api::ApprovalMode::Manual;
     world.settle();
-    world.now += jiff::SignedDuration::from_hours(72);
-    world.last_acknowledged = world.now;
+    world.cluster.now += jiff::SignedDuration::from_hours(72);
+    world.last_acknowledged = world.cluster.now;
     world.spec.approved = true;
     world.run_to_completion();
     assert_eq!(world.status().verdict, Some(Verdict::Pass));
@@ -160,15 +160,15 @@ fn manual_approval_has_no_default_deadline() {
 fn disruption_blocker_delays_each_fault_but_fails_no_drill() {
     let drills = r#"[{"name": "restart", "scenario": "RestartEveryServer"}]"#;
     for faults in 0..=3 {
-        let mut world = ClusterModel::with_drills(drills);
+        let mut world = RunModel::with_drills(drills);
         for _ in 0..900 {
             world.settle();
-            if world.injected.len() == faults {
+            if world.cluster.injected.len() == faults {
                 world.disruption_blocker = Some("shop-1 is behind.".to_owned());
             }
             world.tick();
         }
-        assert_eq!(world.injected.len(), faults);
+        assert_eq!(world.cluster.injected.len(), faults);
         if faults < 3 {
             assert_eq!(
                 world.status().why.unwrap(),

@@ -1,6 +1,6 @@
 //! Failures that occur after a drill has passed or before its fault takes effect.
 
-use crate::world::{ClusterModel, KILL};
+use crate::world::{KILL, RunModel};
 use api::{RunPhase, Verdict};
 use jiff::SignedDuration;
 
@@ -8,22 +8,16 @@ const TWO_DRILLS: &str = r#"[
     {"name": "kill", "scenario": "KillMysqld"}, {"name": "again", "scenario": "KillMysqld"}
 ]"#;
 
-fn run_until(world: &mut ClusterModel, holds: impl Fn(&ClusterModel) -> bool) {
-    while !holds(world) {
-        world.settle();
-        world.tick();
-    }
-}
-
 /// Takes the given instances down after the first drill has passed.
-fn fail_after_first_drill(drills: &str, down: &[usize], minutes: i64) -> ClusterModel {
-    let mut world = ClusterModel::with_drills(drills);
-    run_until(&mut world, |world| {
+fn fail_after_first_drill(drills: &str, down: &[usize], minutes: i64) -> RunModel {
+    let mut world = RunModel::with_drills(drills);
+    world.run_until(|world| {
         let status = world.status();
         status.phase == RunPhase::Steadying && !status.drills.is_empty()
     });
     for ordinal in down {
-        world.servers[*ordinal].available_at = world.now + SignedDuration::from_mins(minutes);
+        world.cluster.servers[*ordinal].available_at =
+            world.cluster.now + SignedDuration::from_mins(minutes);
     }
     world.run_to_completion();
     world
@@ -50,7 +44,11 @@ fn failure_between_drills_counts_against_previous_drill() {
             let finding = &status.findings[0];
             assert_eq!(finding.drill.as_deref(), Some("kill"));
             assert_eq!(status.drills[0].verdict, Some(Verdict::Fail));
-            assert_eq!(world.injected.len(), 1, "nothing else is broken then");
+            assert_eq!(
+                world.cluster.injected.len(),
+                1,
+                "nothing else is broken then"
+            );
         }
     }
 }
@@ -61,7 +59,7 @@ fn run_continues_after_timely_recovery() {
         let world = fail_after_first_drill(drills, &[2], 4);
         let status = world.status();
         assert_eq!(status.verdict, Some(Verdict::Pass), "{status:#?}");
-        assert_eq!(world.injected.len(), broken);
+        assert_eq!(world.cluster.injected.len(), broken);
     }
 }
 
@@ -73,13 +71,12 @@ fn unrelated_failure_prevents_injection() {
         (true, "Cluster shop is Degraded"),
         (false, "The primary changed from shop-0 to shop-1"),
     ] {
-        let mut world = ClusterModel::with_drills(drills);
-        (world.ignores_faults, world.never_fails_over) = (true, never_fails_over);
-        run_until(&mut world, |world| {
-            world.status().phase == RunPhase::Injecting
-        });
-        world.unreachable_agent = Some(2);
-        world.servers[0].available_at = world.now + SignedDuration::from_mins(9);
+        let mut world = RunModel::with_drills(drills);
+        world.cluster.ignores_faults = true;
+        world.cluster.never_fails_over = never_fails_over;
+        world.run_until(|world| world.status().phase == RunPhase::Injecting);
+        world.cluster.servers[2].is_unresponsive = true;
+        world.cluster.servers[0].available_at = world.cluster.now + SignedDuration::from_mins(9);
         for _ in 0..5 {
             world.tick();
             world.settle();
@@ -89,7 +86,8 @@ fn unrelated_failure_prevents_injection() {
             RunPhase::Injecting,
             "the fault may be active"
         );
-        (world.ignores_faults, world.unreachable_agent) = (false, None);
+        world.cluster.ignores_faults = false;
+        world.cluster.servers[2].is_unresponsive = false;
         world.run_to_completion();
         let status = world.status();
         assert_eq!(status.verdict, Some(Verdict::Aborted), "{status:#?}");
@@ -99,7 +97,11 @@ fn unrelated_failure_prevents_injection() {
                 && message.contains(reason),
             "{message}"
         );
-        assert!(world.injected.is_empty(), "{:?}", world.injected);
+        assert!(
+            world.cluster.injected.is_empty(),
+            "{:?}",
+            world.cluster.injected
+        );
     }
 }
 
@@ -117,13 +119,13 @@ fn failure_during_spec_change_aborts_run() {
         ),
     ];
     for (phase, message) in cases {
-        let mut world = ClusterModel::with_drills(KILL);
-        run_until(&mut world, |world| {
+        let mut world = RunModel::with_drills(KILL);
+        world.run_until(|world| {
             let status = world.status();
             status.phase == phase && !status.drills.is_empty()
         });
         world.generation += 1;
-        world.servers[2].available_at = world.now + SignedDuration::from_mins(20);
+        world.cluster.servers[2].available_at = world.cluster.now + SignedDuration::from_mins(20);
         world.run_to_completion();
         let status = world.status();
         assert_eq!(status.verdict, Some(Verdict::Aborted), "{status:#?}");

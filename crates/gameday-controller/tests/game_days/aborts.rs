@@ -47,7 +47,7 @@ async fn deleted_run_is_removed_after_reverting_faults() {
     let started = Instant::now();
     world.api.delete("gamedayruns", "weekly-1");
     world.wait_until("the run is deleted", is_run_deleted).await;
-    assert!(!world.cluster().has_active_fault() && !world.cluster().tables);
+    assert!(!world.cluster().has_active_fault() && !world.database().tables);
     assert!(
         started.elapsed() < Duration::from_secs(30),
         "its timer ended it"
@@ -113,7 +113,7 @@ async fn revoking_permission_aborts_run() {
         let (world, _controller) = start_with_frozen_primary().await;
         end(&world);
         wait_for_abort(&world, reason).await;
-        assert!(!world.cluster().has_active_fault() && !world.cluster().tables);
+        assert!(!world.cluster().has_active_fault() && !world.database().tables);
     }
 }
 
@@ -134,7 +134,7 @@ async fn stopped_run_records_write_series() {
 async fn changing_app_password_aborts_run() {
     let (world, _controller) = start_with_frozen_primary().await;
     let password = "another";
-    world.cluster().password = password.to_owned();
+    world.database().password = password.to_owned();
     world.api.change("secrets", "shop-app", |secret| {
         secret["data"]["password"] = json!(ByteString(password.into()));
     });
@@ -164,7 +164,7 @@ async fn cluster_maintenance_aborts_run() {
             {"name": "freeze", "scenario": "FreezeMysqld", "target": "Replica", "lasts": "10m"}
         ]);
         world.create_run("weekly-1", &freeze);
-        let is_broken = |world: &TestEnvironment| world.cluster().servers[2].active.is_some();
+        let is_broken = |world: &TestEnvironment| !world.cluster().servers[2].active.is_empty();
         world.wait_until("a frozen replica", is_broken).await;
         let started = Instant::now();
         world.api.change("mysqlclusters", "shop", |it| {

@@ -1,8 +1,7 @@
 //! In-memory agents without TLS, and the Secrets, label and opt-in that game days require.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use dial::{DialFuture, Dialer, Transport};
@@ -18,10 +17,9 @@ use k8s_openapi::api::core::v1::Secret;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use serde_json::json;
-use tokio::time::Instant;
-use wire::{AgentFault, CommandOutcome, FaultInjection, FaultReply, FaultRequest, FaultStatus};
+use wire::{CommandOutcome, FaultReply, FaultRequest};
 
-use super::environment::{FakeCluster, GROUP, NAMESPACE, is_fault_recorded};
+use super::environment::{GROUP, NAMESPACE, SharedState};
 
 /// Creates the objects that permit game days.
 pub(crate) fn allow_game_days(api: &FakeApi) {
@@ -74,8 +72,7 @@ fn put_secret(api: &FakeApi, name: &str, parts: &[(&str, &String)]) {
 
 /// Connects one controller process to the fake agents.
 pub(crate) struct FakeAgentDialer {
-    pub(crate) api: FakeApi,
-    pub(crate) cluster: Arc<Mutex<FakeCluster>>,
+    pub(crate) shared: Arc<SharedState>,
     pub(crate) border: CrashInjector,
 }
 
@@ -84,8 +81,7 @@ impl Dialer for FakeAgentDialer {
         let name = name.to_str().into_owned();
         let (instance, _) = name.split_once('.').unwrap();
         let agent = FakeAgent {
-            api: self.api.clone(),
-            cluster: self.cluster.clone(),
+            shared: self.shared.clone(),
             border: self.border.clone(),
             instance: instance.to_owned(),
         };
@@ -99,8 +95,7 @@ impl Dialer for FakeAgentDialer {
 
 #[derive(Clone)]
 struct FakeAgent {
-    api: FakeApi,
-    cluster: Arc<Mutex<FakeCluster>>,
+    shared: Arc<SharedState>,
     border: CrashInjector,
     instance: String,
 }
@@ -126,17 +121,11 @@ impl FakeAgent {
         };
         let what = || format!("AGENT {} {kind}", self.instance);
         let passage = self.border.before_call(what).await;
-        if self.cluster.lock().unwrap().servers[self.ordinal()].is_unresponsive {
+        if self.shared.cluster().servers[self.ordinal()].is_unresponsive {
             std::future::pending::<()>().await;
         }
-        let outcome = match fault_request {
-            FaultRequest::Look => CommandOutcome::Done,
-            FaultRequest::Undo => self.revert(),
-            FaultRequest::Inject(injection) => self.inject(injection),
-        };
-        let faults = self.faults();
+        let reply = self.execute(fault_request);
         self.border.after_call(passage).await;
-        let reply = FaultReply { outcome, faults };
         Response::new(Full::new(serde_json::to_vec(&reply).unwrap().into()))
     }
 
@@ -144,69 +133,21 @@ impl FakeAgent {
         self.instance.rsplit_once('-').unwrap().1.parse().unwrap()
     }
 
-    fn revert(&self) -> CommandOutcome {
-        let server = &mut self.cluster.lock().unwrap().servers[self.ordinal()];
-        let undone = server.active.take();
-        server.ended.extend(undone.map(|(id, _, _)| id));
-        CommandOutcome::Done
-    }
-
-    /// Like the real agent, rejects a fault that targets another mysqld process.
-    fn inject(&self, injection: FaultInjection) -> CommandOutcome {
-        let FaultInjection {
-            id, server, fault, ..
-        } = injection;
-        let recorded = is_fault_recorded(&self.api, &self.instance, &server, None);
-        let at = self.ordinal();
-        let mut cluster = self.cluster.lock().unwrap();
-        if !recorded {
-            cluster.unrecorded.push(id.clone());
-        }
-        let target = &mut cluster.servers[at];
-        let is_duplicate =
-            target.ended.contains(&id) || target.active.as_ref().is_some_and(|it| it.0 == id);
-        if is_duplicate || cluster.ignores_faults {
-            return CommandOutcome::Done;
-        }
-        let target = &mut cluster.servers[at];
-        if format!("life-{}", target.process_generation) != server {
-            return CommandOutcome::Refused {
-                refusal: wire::RejectionReason::NotMe,
-                message: format!("{server} is not here"),
-            };
-        }
-        match fault {
-            AgentFault::Kill | AgentFault::Stop => {
-                target.ended.push(id);
-                cluster.restart(at);
+    fn execute(&self, request: FaultRequest) -> FaultReply {
+        let mut cluster = self.shared.cluster();
+        let outcome = match request {
+            FaultRequest::Look => CommandOutcome::Done,
+            FaultRequest::Undo => {
+                cluster.revert_faults(self.ordinal());
+                CommandOutcome::Done
             }
-            AgentFault::Freeze { .. }
-            | AgentFault::Slow { .. }
-            | AgentFault::Fill { .. }
-            | AgentFault::Silence { .. }
-            | AgentFault::Cut { .. }
-            | AgentFault::Change { .. } => {
-                let until = Instant::now() + Duration::from_secs(fault.seconds().into());
-                target.active = Some((id, fault, until));
+            FaultRequest::Inject(injection) => {
+                self.shared
+                    .check_recorded(&self.instance, &injection.server, None);
+                cluster.inject(self.ordinal(), injection)
             }
-        }
-        let line = format!("{fault:?} {}", self.instance);
-        cluster.injected.push(line);
-        CommandOutcome::Done
-    }
-
-    fn faults(&self) -> FaultStatus {
-        let cluster = self.cluster.lock().unwrap();
-        let server = &cluster.servers[self.ordinal()];
-        let now = Instant::now();
-        let active = server.active.iter().map(|(id, _, _)| id.clone());
-        FaultStatus {
-            server: (server.available_at <= now)
-                .then(|| format!("life-{}", server.process_generation)),
-            active: active.collect(),
-            finished: server.ended.clone(),
-            self_reverted: Vec::new(),
-            blocked_reason: None,
-        }
+        };
+        let faults = cluster.servers[self.ordinal()].fault_status(cluster.now);
+        FaultReply { outcome, faults }
     }
 }

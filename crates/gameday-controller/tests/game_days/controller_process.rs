@@ -10,7 +10,6 @@ use gameday_controller::Options;
 use gameday_controller::context::Clock;
 use gameday_controller::metrics::Metrics;
 use gameday_controller::run::{Dependencies, run_with_dependencies};
-use jiff::{SignedDuration, Timestamp};
 use kube::client::ClientBuilder;
 use leader::{CurrentTerm, LeaderOnlyLayer, LeaderTerm};
 use tokio_util::sync::CancellationToken;
@@ -18,7 +17,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::agents::FakeAgentDialer;
 use super::database::FakeDatabase;
-use super::environment::{START_TIME, TestEnvironment};
+use super::environment::TestEnvironment;
 
 pub(crate) struct ControllerProcess {
     pub(crate) border: CrashInjector,
@@ -48,21 +47,17 @@ impl ControllerProcess {
             server: 0,
             crash_injector: border.clone(),
         };
-        let started = world.started;
-        let clock = Clock::from_fn(move || {
-            let since = SignedDuration::try_from(started.elapsed()).unwrap();
-            START_TIME.parse::<Timestamp>().unwrap() + since
-        });
+        let shared = world.shared.clone();
+        let clock = Clock::from_fn(move || shared.now());
         let dependencies = Dependencies {
             client: ClientBuilder::new(door, "default")
                 .with_layer(&gate)
                 .build(),
             dialer: Arc::new(FakeAgentDialer {
-                api: world.api.clone(),
-                cluster: world.shared_cluster(),
+                shared: world.shared.clone(),
                 border: border.clone(),
             }),
-            database: Arc::new(FakeDatabase(world.shared_cluster())),
+            database: Arc::new(FakeDatabase(world.shared.clone())),
             clock,
         };
         let options = Options {

@@ -40,13 +40,16 @@ async fn run_with_crash(drills: &Value, crash: Option<(usize, CrashTiming)>) -> 
         .await;
     drop(controller);
     let cluster = world.cluster();
-    assert_eq!(cluster.unrecorded, Vec::<String>::new(), "{crash:?}");
+    assert_eq!(world.unrecorded(), Vec::<String>::new(), "{crash:?}");
     assert!(
         cluster.injected.len() <= 1,
         "{crash:?}: {:?}",
         cluster.injected
     );
-    assert!(!cluster.has_active_fault() && !cluster.tables, "{crash:?}");
+    assert!(
+        !cluster.has_active_fault() && !world.database().tables,
+        "{crash:?}"
+    );
     RunOutcome {
         verdict: world.status("weekly-1")["verdict"].clone(),
         calls: border

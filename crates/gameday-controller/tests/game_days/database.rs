@@ -2,7 +2,7 @@
 //! it on every server.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -14,19 +14,38 @@ use verify::{
     WriteOutcome,
 };
 
-use super::environment::FakeCluster;
+use super::environment::SharedState;
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 
-pub(crate) struct FakeDatabase(pub(crate) Arc<Mutex<FakeCluster>>);
+pub(crate) struct DatabaseState {
+    /// Whether the test tables exist.
+    pub(crate) tables: bool,
+    /// The IDs of acknowledged, stored rows.
+    pub(crate) rows: Vec<u64>,
+    /// The application password.
+    pub(crate) password: String,
+}
+
+impl Default for DatabaseState {
+    fn default() -> Self {
+        Self {
+            tables: false,
+            rows: Vec::new(),
+            password: "app".to_owned(),
+        }
+    }
+}
+
+pub(crate) struct FakeDatabase(pub(crate) Arc<SharedState>);
 
 impl WorkloadDatabase for FakeDatabase {
     fn create_tables(&self, _: WriterTarget) -> BoxFuture<'static, Result<(), String>> {
-        let cluster = self.0.clone();
+        let shared = self.0.clone();
         Box::pin(async move {
-            let mut cluster = cluster.lock().unwrap();
-            cluster.tables = true;
-            cluster.rows.clear();
+            let mut database = shared.database();
+            database.tables = true;
+            database.rows.clear();
             Ok(())
         })
     }
@@ -37,7 +56,7 @@ impl WorkloadDatabase for FakeDatabase {
         record: mpsc::UnboundedSender<WriteAttempt>,
         stopped: watch::Receiver<bool>,
     ) -> BoxFuture<'static, ()> {
-        let cluster = self.0.clone();
+        let shared = self.0.clone();
         Box::pin(async move {
             let started = Instant::now();
             for id in 1.. {
@@ -45,7 +64,7 @@ impl WorkloadDatabase for FakeDatabase {
                     return;
                 }
                 let at = u64::try_from(started.elapsed().as_micros()).unwrap();
-                let answer = write(&mut cluster.lock().unwrap(), id);
+                let answer = write(&shared, id);
                 let _sent = record.send(WriteAttempt {
                     id,
                     client: PROBE_CLIENT,
@@ -65,15 +84,15 @@ impl WorkloadDatabase for FakeDatabase {
         at: WriterTarget,
         _: Arc<WriteHistory>,
     ) -> BoxFuture<'static, Vec<ServerReadResult>> {
-        let cluster = self.0.clone();
+        let shared = self.0.clone();
         Box::pin(async move {
-            let cluster = cluster.lock().unwrap();
+            let (cluster, database) = (shared.cluster(), shared.database());
             let names = cluster.servers.iter().map(|server| server.name.clone());
             let hosts: Vec<String> = names.chain(["shop-primary".to_owned()]).collect();
             let copy = |address: &str, catch_up_state| ServerReadResult {
                 address: address.to_owned(),
                 catch_up_state,
-                snapshot: if at.account.password != cluster.password {
+                snapshot: if at.account.password != database.password {
                     Err("access denied".to_owned())
                 } else if !hosts.iter().any(|host| host == address) {
                     Err("no such host".to_owned())
@@ -82,7 +101,7 @@ impl WorkloadDatabase for FakeDatabase {
                         server: address.to_owned(),
                         executed: String::new(),
                         checksum: None,
-                        ids: cluster.rows.iter().copied().collect(),
+                        ids: database.rows.iter().copied().collect(),
                         entries: Vec::new(),
                     })
                 },
@@ -96,17 +115,18 @@ impl WorkloadDatabase for FakeDatabase {
     }
 
     fn drop_tables(&self, _: WriterTarget) -> BoxFuture<'static, Result<(), String>> {
-        self.0.lock().unwrap().tables = false;
+        self.0.database().tables = false;
         Box::pin(async { Ok(()) })
     }
 }
 
-fn write(cluster: &mut FakeCluster, id: u64) -> WriteOutcome {
+fn write(shared: &SharedState, id: u64) -> WriteOutcome {
+    let cluster = shared.cluster();
     if !cluster.is_writable() {
         let reason = "no answer".to_owned();
         return WriteOutcome::Unknown { why: reason };
     }
-    cluster.rows.push(id);
+    shared.database().rows.push(id);
     WriteOutcome::Acknowledged {
         server: cluster.primary(),
         gtid: None,

@@ -1,181 +1,105 @@
-//! A fake three-instance cluster that recreates Pods, fails over and updates its status. It tracks
-//! faults that no run recorded before injection.
+//! Runs the cluster model in virtual time, and keeps its Pods and status in the fake API server.
+//! Tracks faults that no run recorded before injection.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use fake_api::FakeApi;
 use fake_api::store::ObjectKey;
+use gameday_model::{ClusterModel, START_TIME};
+use jiff::Timestamp;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
-use wire::AgentFault;
 
-use super::operator::FakeOperator;
+use super::database::DatabaseState;
+use super::operator::simulate_operator;
 
 pub(crate) const GROUP: &str = "mysql.katazuke.dev/v1alpha1";
 pub(crate) const NAMESPACE: &str = "db";
 const TICK: Duration = Duration::from_millis(100);
-/// An instance's downtime after an instantaneous fault.
-const RESTART_DURATION: Duration = Duration::from_secs(4);
 /// The timeout of every wait.
 const WAIT_TIMEOUT: Duration = Duration::from_hours(2);
 
-pub(crate) struct FakeInstance {
-    pub(crate) name: String,
-    /// Increases with each mysqld start.
-    pub(crate) process_generation: u32,
-    pub(crate) available_at: Instant,
-    pub(crate) active: Option<(String, AgentFault, Instant)>,
-    pub(crate) ended: Vec<String>,
-    /// The agent accepts connections but does not respond.
-    pub(crate) is_unresponsive: bool,
+/// What a test shares with the fake agents, operator and database.
+pub(crate) struct SharedState {
+    pub(crate) api: FakeApi,
+    started: Instant,
+    cluster: Mutex<ClusterModel>,
+    database: Mutex<DatabaseState>,
+    unrecorded: Mutex<Vec<String>>,
 }
 
-impl FakeInstance {
-    fn new(ordinal: usize) -> Self {
-        Self {
-            name: format!("shop-{ordinal}"),
-            process_generation: 1,
-            available_at: Instant::now(),
-            active: None,
-            ended: Vec::new(),
-            is_unresponsive: false,
+impl SharedState {
+    pub(crate) fn now(&self) -> Timestamp {
+        START_TIME + self.started.elapsed()
+    }
+
+    /// The model, at the current time.
+    pub(crate) fn cluster(&self) -> MutexGuard<'_, ClusterModel> {
+        let mut cluster = self.cluster.lock().unwrap();
+        cluster.now = self.now();
+        cluster
+    }
+
+    pub(crate) fn database(&self) -> MutexGuard<'_, DatabaseState> {
+        self.database.lock().unwrap()
+    }
+
+    /// Notes a fault whose exact target no run with a finalizer has recorded, now or at a resource
+    /// version.
+    pub(crate) fn check_recorded(&self, instance: &str, target_id: &str, version: Option<u64>) {
+        if !is_fault_recorded(&self.api, instance, target_id, version) {
+            let mut unrecorded = self.unrecorded.lock().unwrap();
+            unrecorded.push(format!("{instance} {target_id}"));
         }
-    }
-}
-
-pub(crate) struct FakeCluster {
-    pub(crate) servers: Vec<FakeInstance>,
-    primary: usize,
-    epoch: u64,
-    /// Fault requests succeed but have no effect.
-    pub(crate) ignores_faults: bool,
-    /// One line per injected fault.
-    pub(crate) injected: Vec<String>,
-    /// Faults missing from every run's status.
-    pub(crate) unrecorded: Vec<String>,
-    /// Whether the test tables exist.
-    pub(crate) tables: bool,
-    /// The IDs of acknowledged, stored rows.
-    pub(crate) rows: Vec<u64>,
-    /// The application password.
-    pub(crate) password: String,
-    pub(crate) operator: FakeOperator,
-}
-
-impl FakeCluster {
-    pub(crate) fn is_serving(&self, server: usize) -> bool {
-        let server = &self.servers[server];
-        server.available_at <= Instant::now() && server.active.is_none()
-    }
-
-    /// A write needs the primary and one acknowledging replica.
-    pub(crate) fn is_writable(&self) -> bool {
-        let serving = (0..self.servers.len()).filter(|ordinal| self.is_serving(*ordinal));
-        self.is_serving(self.primary) && serving.count() > 1
-    }
-
-    pub(crate) fn primary(&self) -> String {
-        self.servers[self.primary].name.clone()
-    }
-
-    pub(crate) fn has_active_fault(&self) -> bool {
-        self.servers.iter().any(|server| server.active.is_some())
-    }
-
-    fn tick(&mut self) {
-        let now = Instant::now();
-        for server in &mut self.servers {
-            let ended = server.active.take_if(|(_, _, until)| *until <= now);
-            server.ended.extend(ended.map(|(id, _, _)| id));
-        }
-        let next = (0..self.servers.len()).find(|ordinal| self.is_serving(*ordinal));
-        if !self.is_serving(self.primary)
-            && let Some(next) = next
-        {
-            self.primary = next;
-            self.epoch += 1;
-        }
-    }
-
-    /// Restarts mysqld.
-    pub(crate) fn restart(&mut self, server: usize) {
-        let server = &mut self.servers[server];
-        server.process_generation += 1;
-        server.available_at = Instant::now() + RESTART_DURATION;
-        server.active = None;
-    }
-
-    /// The cluster status for this spec generation.
-    fn status(&self, generation: &Value) -> Value {
-        let is_healthy = (0..self.servers.len()).all(|ordinal| self.is_serving(ordinal));
-        let (situation, ready) = if is_healthy {
-            ("Healthy", "True")
-        } else {
-            ("Degraded", "False")
-        };
-        let at = "2026-01-01T00:00:00Z";
-        json!({
-            "observedGeneration": generation, "situation": situation, "why": "An instance is down.",
-            "primary": self.primary(),
-            "conditions": [{"type": "Ready", "status": ready, "reason": situation,
-                "message": "", "lastTransitionTime": at}],
-            "ha": {"version": self.epoch, "epoch": self.epoch, "k": 1, "acknowledge": "Received"},
-        })
     }
 }
 
 /// The environment in which the controller runs.
 pub(crate) struct TestEnvironment {
     pub(crate) api: FakeApi,
-    cluster: Arc<Mutex<FakeCluster>>,
-    pub(crate) started: Instant,
+    pub(crate) shared: Arc<SharedState>,
     _task: AbortOnDropHandle<()>,
 }
 
 impl TestEnvironment {
     /// Starts a cluster that allows all scenarios.
     pub(crate) fn start() -> Self {
-        let started = Instant::now();
-        let cluster = FakeCluster {
-            servers: (0..3).map(FakeInstance::new).collect(),
-            primary: 0,
-            epoch: 1,
-            ignores_faults: false,
-            injected: Vec::new(),
-            unrecorded: Vec::new(),
-            tables: false,
-            rows: Vec::new(),
-            password: "app".to_owned(),
-            operator: FakeOperator::default(),
-        };
         let api = FakeApi::default();
-        let cluster = Arc::new(Mutex::new(cluster));
+        let shared = Arc::new(SharedState {
+            api: api.clone(),
+            started: Instant::now(),
+            cluster: Mutex::default(),
+            database: Mutex::default(),
+            unrecorded: Mutex::default(),
+        });
         super::agents::allow_game_days(&api);
         super::operator::allow_operator_faults(&api);
-        let task = tokio::spawn(simulate_cluster(api.clone(), cluster.clone(), started));
+        let task = tokio::spawn(simulate_cluster(shared.clone()));
         Self {
             api,
-            cluster,
-            started,
+            shared,
             _task: AbortOnDropHandle::new(task),
         }
     }
 
-    pub(crate) fn cluster(&self) -> MutexGuard<'_, FakeCluster> {
-        self.cluster.lock().unwrap()
+    pub(crate) fn cluster(&self) -> MutexGuard<'_, ClusterModel> {
+        self.shared.cluster()
     }
 
-    pub(crate) fn shared_cluster(&self) -> Arc<Mutex<FakeCluster>> {
-        self.cluster.clone()
+    pub(crate) fn database(&self) -> MutexGuard<'_, DatabaseState> {
+        self.shared.database()
+    }
+
+    /// The faults that were missing from every run's status.
+    pub(crate) fn unrecorded(&self) -> Vec<String> {
+        self.shared.unrecorded.lock().unwrap().clone()
     }
 
     /// Changes `spec.replicas` and the number of servers.
     pub(crate) fn scale(&self, replicas: usize) {
-        let servers = &mut self.cluster().servers;
-        servers.truncate(replicas);
-        servers.extend((servers.len()..replicas).map(FakeInstance::new));
+        self.cluster().scale(replicas);
         self.api.change("mysqlclusters", "shop", |cluster| {
             cluster["spec"]["replicas"] = json!(replicas);
         });
@@ -254,26 +178,18 @@ impl TestEnvironment {
     }
 }
 
-/// The wall-clock time at which every test starts.
-pub(crate) const START_TIME: &str = "2026-01-06T01:00:00Z";
-
-async fn simulate_cluster(api: FakeApi, cluster: Arc<Mutex<FakeCluster>>, started: Instant) {
+async fn simulate_cluster(shared: Arc<SharedState>) {
+    let api = &shared.api;
     loop {
         let stored = api.get("mysqlclusters", NAMESPACE, "shop").unwrap();
         let status = {
-            let mut cluster = cluster.lock().unwrap();
+            let mut cluster = shared.cluster();
             cluster.tick();
-            cluster.operator.renew_lease(&api, started.elapsed());
-            if let Some((fault, recorded)) = cluster.operator.poll_fault_request(&api) {
-                cluster
-                    .unrecorded
-                    .extend((!recorded).then(|| fault.clone()));
-                cluster.injected.push(fault);
-            }
+            simulate_operator(&shared, &mut cluster);
             for at in 0..cluster.servers.len() {
-                replace_deleted_pod(&api, &mut cluster, at);
+                replace_deleted_pod(&shared, &mut cluster, at);
             }
-            cluster.status(&stored["metadata"]["generation"])
+            cluster_status(&cluster, &stored["metadata"]["generation"])
         };
         if stored["status"] != status {
             api.change("mysqlclusters", "shop", |cluster| {
@@ -284,7 +200,25 @@ async fn simulate_cluster(api: FakeApi, cluster: Arc<Mutex<FakeCluster>>, starte
     }
 }
 
-fn replace_deleted_pod(api: &FakeApi, cluster: &mut FakeCluster, at: usize) {
+/// The cluster status for this spec generation.
+fn cluster_status(cluster: &ClusterModel, generation: &Value) -> Value {
+    let (situation, ready) = if cluster.is_healthy() {
+        ("Healthy", "True")
+    } else {
+        ("Degraded", "False")
+    };
+    let at = "2026-01-01T00:00:00Z";
+    json!({
+        "observedGeneration": generation, "situation": situation, "why": "An instance is down.",
+        "primary": cluster.primary(),
+        "conditions": [{"type": "Ready", "status": ready, "reason": situation,
+            "message": "", "lastTransitionTime": at}],
+        "ha": {"version": cluster.epoch, "epoch": cluster.epoch, "k": 1, "acknowledge": "Received"},
+    })
+}
+
+fn replace_deleted_pod(shared: &SharedState, cluster: &mut ClusterModel, at: usize) {
+    let api = &shared.api;
     let name = cluster.servers[at].name.clone();
     let pod = api.get("pods", NAMESPACE, &name);
     if pod
@@ -293,7 +227,7 @@ fn replace_deleted_pod(api: &FakeApi, cluster: &mut FakeCluster, at: usize) {
     {
         return;
     }
-    if !cluster.operator.try_create_pod() {
+    if !cluster.operator.can_write() {
         return;
     }
     if let Some(pod) = pod {
@@ -305,11 +239,8 @@ fn replace_deleted_pod(api: &FakeApi, cluster: &mut FakeCluster, at: usize) {
             store.remove(&place);
             version
         });
-        if !is_fault_recorded(api, &name, uid, Some(marked)) {
-            cluster.unrecorded.push(format!("Pod {name}"));
-        }
-        cluster.injected.push(format!("delete {name}"));
-        cluster.restart(at);
+        shared.check_recorded(&name, uid, Some(marked));
+        cluster.replace_pod(at);
     }
     let labels = json!({
         manifests::labels::CLUSTER: "shop", manifests::labels::COMPONENT: "instance",
@@ -325,13 +256,7 @@ fn replace_deleted_pod(api: &FakeApi, cluster: &mut FakeCluster, at: usize) {
     );
 }
 
-/// Whether a run with a finalizer recorded this exact target, now or at a resource version.
-pub(crate) fn is_fault_recorded(
-    api: &FakeApi,
-    instance: &str,
-    target_id: &str,
-    version: Option<u64>,
-) -> bool {
+fn is_fault_recorded(api: &FakeApi, instance: &str, target_id: &str, version: Option<u64>) -> bool {
     let runs = ObjectKey {
         group_version: GROUP.to_owned(),
         plural: "gamedayruns".to_owned(),

@@ -4,24 +4,17 @@
 use std::time::Duration;
 
 use fake_api::FakeApi;
+use gameday_model::{ClusterModel, START_TIME};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use manifests::OPERATOR_SERVICE_ACCOUNT;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use wire::operator_fault::{ALLOWED_KEY, CONFIG_MAP, REQUEST_KEY, STATUS_KEY};
-use wire::{FaultInjection, FaultStatus, OperatorFault};
+use wire::{FaultInjection, OperatorFault};
 
 use super::controller_process::ControllerProcess;
-use super::environment::{START_TIME, TestEnvironment, is_fault_recorded};
-
-#[derive(Default)]
-pub(crate) struct FakeOperator {
-    /// Increases with each new leader.
-    process_generation: u32,
-    active: Option<(String, OperatorFault, Instant)>,
-    ended: Vec<String>,
-}
+use super::environment::{SharedState, TestEnvironment};
 
 /// Enables operator faults for the cluster.
 pub(crate) fn allow_operator_faults(api: &FakeApi) {
@@ -38,87 +31,25 @@ pub(crate) fn allow_operator_faults(api: &FakeApi) {
     api.put("coordination.k8s.io/v1", "leases", lease);
 }
 
-impl FakeOperator {
-    /// Returns any newly started fault, and whether a run recorded it.
-    pub(crate) fn poll_fault_request(&mut self, api: &FakeApi) -> Option<(String, bool)> {
-        let request = fault_request(api);
-        let is_requested = |id: &str| request.as_ref().is_some_and(|request| request.id == id);
-        let now = Instant::now();
-        let is_over =
-            |(id, _, until): &mut (String, _, Instant)| *until <= now || !is_requested(id);
-        if let Some((id, fault, _)) = self.active.take_if(is_over) {
-            self.ended.push(id);
-            self.process_generation += u32::from(fault == OperatorFault::LoseLease);
-        }
-        let started = request
-            .filter(|request| {
-                let is_known = self.active.is_some() || self.ended.contains(&request.id);
-                !is_known && request.server == self.name()
-            })
-            .map(
-                |FaultInjection {
-                     id, server, fault, ..
-                 }| {
-                    let until = now + Duration::from_secs(fault.seconds().into());
-                    self.active = Some((id, fault, until));
-                    (
-                        format!("{fault:?}"),
-                        is_fault_recorded(api, "operator", &server, None),
-                    )
-                },
-            );
-        self.publish_faults(api);
-        started
-    }
-
-    /// Renews the Lease periodically, unless a fault prevents it.
-    pub(crate) fn renew_lease(&self, api: &FakeApi, since: Duration) {
-        let is_refused = self.active.as_ref().is_some_and(|(_, fault, _)| {
-            matches!(
-                fault,
-                OperatorFault::FailApi { .. } | OperatorFault::ConflictApi { .. }
-            )
-        });
-        if !is_refused && since.as_secs().is_multiple_of(5) {
-            let now = START_TIME.parse::<Timestamp>().unwrap() + since;
-            let now = Timestamp::from_second(now.as_second()).unwrap();
-            api.change("leases", OPERATOR_SERVICE_ACCOUNT, |lease| {
-                lease["spec"]["renewTime"] = json!(MicroTime(now));
-            });
-        }
-    }
-
-    fn name(&self) -> String {
-        format!("operator-{}", self.process_generation)
-    }
-
-    fn publish_faults(&self, api: &FakeApi) {
-        let faults = FaultStatus {
-            server: Some(self.name()),
-            active: self.active.iter().map(|active| active.0.clone()).collect(),
-            finished: self.ended.clone(),
-            self_reverted: Vec::new(),
-            blocked_reason: None,
-        };
-        api.change("configmaps", CONFIG_MAP, |map| {
-            map["data"][STATUS_KEY] = json!(json!(faults).to_string());
+/// Renews the Lease every five seconds unless a fault prevents it, polls for a fault request and
+/// publishes the fault status.
+pub(crate) fn simulate_operator(shared: &SharedState, cluster: &mut ClusterModel) {
+    let api = &shared.api;
+    let second = cluster.now.as_second();
+    if cluster.operator.can_write() && (second - START_TIME.as_second()) % 5 == 0 {
+        let now = Timestamp::from_second(second).unwrap();
+        api.change("leases", OPERATOR_SERVICE_ACCOUNT, |lease| {
+            lease["spec"]["renewTime"] = json!(MicroTime(now));
         });
     }
-
-    /// Whether the operator can recreate a Pod now. Triggers any pending crash fault.
-    pub(crate) fn try_create_pod(&mut self) -> bool {
-        match self.active.as_ref().map(|active| active.1) {
-            Some(OperatorFault::FailApi { .. } | OperatorFault::ConflictApi { .. }) => false,
-            Some(OperatorFault::CrashBeforeWrite | OperatorFault::CrashAfterWrite) => {
-                *self = Self {
-                    process_generation: self.process_generation + 1,
-                    ..Self::default()
-                };
-                true
-            }
-            Some(OperatorFault::SlowApi { .. } | OperatorFault::LoseLease) | None => true,
-        }
+    let request = fault_request(api);
+    if let Some(started) = cluster.operator.poll(request.as_ref(), cluster.now) {
+        shared.check_recorded("operator", &started.server, None);
+        cluster.injected.push(format!("{:?}", started.fault));
     }
+    api.change("configmaps", CONFIG_MAP, |map| {
+        map["data"][STATUS_KEY] = json!(json!(cluster.operator.fault_status()).to_string());
+    });
 }
 
 fn fault_request(api: &FakeApi) -> Option<FaultInjection<OperatorFault>> {
@@ -148,10 +79,9 @@ async fn operator_faults_also_delete_replica_pod() {
         fault_request(&world.api).is_none(),
         "nothing is asked any more"
     );
-    let cluster = world.cluster();
-    assert_eq!(cluster.unrecorded, Vec::<String>::new());
+    assert_eq!(world.unrecorded(), Vec::<String>::new());
     assert_eq!(
-        cluster.injected,
+        world.cluster().injected,
         [
             "FailApi { seconds: 30 }",
             "delete shop-2",
@@ -201,9 +131,9 @@ async fn force_deleted_run_stops_writing_and_unblocks_next_run() {
     let fail = json!([{"name": "fail", "scenario": "FailApi", "lasts": "30s"}]);
     let (world, _controller) = force_delete_during_fault(&fail).await;
     world.advance(Duration::from_secs(15)).await;
-    let written = world.cluster().rows.len();
+    let written = world.database().rows.len();
     world.advance(Duration::from_secs(15)).await;
-    assert_eq!(world.cluster().rows.len(), written);
+    assert_eq!(world.database().rows.len(), written);
     // Also recreate a run under the same name while the watches are down.
     let (another, _other_life) = force_delete_during_fault(&fail).await;
     another.api.break_watches(0, true);

@@ -5,7 +5,6 @@ use std::time::Duration;
 use api::GameDayRunStatus;
 use fake_api::fault::Fault;
 use serde_json::{Value, json};
-use tokio::time::Instant;
 
 use super::controller_process::ControllerProcess;
 use super::environment::{NAMESPACE, TestEnvironment};
@@ -33,16 +32,8 @@ async fn run_injects_faults_and_reports_results() {
         .await;
     let status = world.status("weekly-1");
     assert_eq!(status["verdict"], "Pass", "{status:#}");
-    let (injected, unrecorded, tables) = {
-        let cluster = world.cluster();
-        (
-            cluster.injected.clone(),
-            cluster.unrecorded.clone(),
-            cluster.tables,
-        )
-    };
     assert_eq!(
-        injected,
+        world.cluster().injected,
         [
             "delete shop-1",
             "delete shop-2",
@@ -51,7 +42,8 @@ async fn run_injects_faults_and_reports_results() {
             "Freeze { seconds: 30 } shop-0",
         ]
     );
-    assert_eq!((unrecorded, tables), (Vec::<String>::new(), false));
+    assert_eq!(world.unrecorded(), Vec::<String>::new());
+    assert!(!world.database().tables);
     assert_eq!(
         world.events(),
         [
@@ -89,7 +81,7 @@ async fn run_records_write_series_with_its_last_status_update() {
         |world: &TestEnvironment| world.status("weekly-1")["drills"][0]["promotedAt"].is_string();
     world.wait_until("a new primary", has_failed_over).await;
     for server in &mut world.cluster().servers {
-        server.available_at = Instant::now() + Duration::from_secs(3);
+        server.available_at = world.shared.now() + Duration::from_secs(3);
     }
     let is_finished = |world: &TestEnvironment| {
         let status = world.status("weekly-1");
@@ -149,7 +141,7 @@ async fn write_downtime_after_drill_fails_run() {
         |world: &TestEnvironment| world.status("weekly-1")["drills"][0]["verdict"] == "Pass";
     world.wait_until("the first drill is over", passed).await;
     for server in &mut world.cluster().servers {
-        server.available_at = Instant::now() + Duration::from_mins(25);
+        server.available_at = world.shared.now() + Duration::from_mins(25);
     }
     world
         .wait_until("the run finishes", |world| world.is_finalized("weekly-1"))

@@ -2,12 +2,10 @@
 
 use gameday::Action;
 use gameday::drill::OPERATOR_TARGET;
-use jiff::SignedDuration;
-use wire::{AgentFault, FaultInjection};
 
-use super::ClusterModel;
+use super::{RunModel, pod_uid};
 
-impl ClusterModel {
+impl RunModel {
     /// Executes an action and returns its description.
     pub fn execute(&mut self, action: Action) -> String {
         match action {
@@ -35,42 +33,35 @@ impl ClusterModel {
             Action::DeletePod { instance, uid } | Action::EvictPod { instance, uid } => {
                 self.assert_recorded(&instance, &uid);
                 let ordinal = self.ordinal(&instance);
-                let back_at = self.now + self.restart_duration;
-                let server = &mut self.servers[ordinal];
-                if format!("pod-{ordinal}-{}", server.pod) == uid && !self.ignores_faults {
-                    server.pod += 1;
-                    server.process_generation += 1;
-                    server.available_at = back_at;
-                    server.active.clear();
-                    self.injected.push(format!("delete {instance}"));
+                if pod_uid(&self.cluster.servers[ordinal]) == uid && !self.cluster.ignores_faults {
+                    self.cluster.replace_pod(ordinal);
                 }
                 format!("delete {instance}")
             }
             Action::InjectFault {
                 instance,
                 injection,
-            } => self.inject(&instance, injection),
+            } => {
+                self.assert_recorded(&instance, &injection.server);
+                let description = format!("{:?} {instance}", injection.fault);
+                self.cluster.inject(self.ordinal(&instance), injection);
+                description
+            }
             Action::RevertFaults { instance } => {
-                let ordinal = self.ordinal(&instance);
-                let server = &mut self.servers[ordinal];
-                if !self.never_reverts_faults {
-                    let undone = server.active.drain(..).map(|fault| fault.0);
-                    server.ended.extend(undone);
-                }
+                self.cluster.revert_faults(self.ordinal(&instance));
                 format!("undo {instance}")
             }
             Action::RequestOperatorFault(injection) => {
                 self.assert_recorded(OPERATOR_TARGET, &injection.server);
                 let description = format!("{:?} {OPERATOR_TARGET}", injection.fault);
-                let operator = self.operator.as_mut().unwrap();
-                if operator.request.as_ref() != Some(&injection) {
-                    operator.request = Some(injection);
-                    self.injected.push(description.clone());
+                if self.operator_request.as_ref() != Some(&injection) {
+                    self.operator_request = Some(injection);
+                    self.cluster.injected.push(description.clone());
                 }
                 description
             }
             Action::WithdrawOperatorFault => {
-                self.operator.as_mut().unwrap().request = None;
+                self.operator_request = None;
                 format!("release {OPERATOR_TARGET}")
             }
             other @ (Action::CreateRun { .. }
@@ -81,54 +72,9 @@ impl ClusterModel {
         }
     }
 
-    fn inject(&mut self, instance: &str, injection: FaultInjection) -> String {
-        self.assert_recorded(instance, &injection.server);
-        let ordinal = self.ordinal(instance);
-        let FaultInjection {
-            id, server, fault, ..
-        } = injection;
-        let back_at = self.now + self.restart_duration;
-        let now = self.now;
-        let description = format!("{fault:?} {instance}");
-        let target = &mut self.servers[ordinal];
-        let is_duplicate =
-            target.ended.contains(&id) || target.active.iter().any(|active| active.0 == id);
-        if format!("life-{}", target.process_generation) != server
-            || is_duplicate
-            || self.ignores_faults
-        {
-            return description;
-        }
-        match fault {
-            // A process that cannot be reaped.
-            AgentFault::Kill | AgentFault::Stop if self.never_reverts_faults => {
-                target.active.push((id, fault, now));
-            }
-            AgentFault::Kill | AgentFault::Stop => {
-                target.process_generation += 1;
-                target.available_at = back_at;
-                target.ended.push(id);
-            }
-            AgentFault::Freeze { .. }
-            | AgentFault::Slow { .. }
-            | AgentFault::Fill { .. }
-            | AgentFault::Silence { .. }
-            | AgentFault::Cut { .. }
-            | AgentFault::Change { .. } => {
-                let until = now + SignedDuration::from_secs(i64::from(fault.seconds()));
-                target.active.push((id, fault, until));
-            }
-        }
-        self.injected.push(description.clone());
-        description
-    }
-
     fn ordinal(&self, instance: &str) -> usize {
-        let found = self
-            .servers
-            .iter()
-            .position(|server| server.name == instance);
-        found.unwrap()
+        let mut servers = self.cluster.servers.iter();
+        servers.position(|it| it.name == instance).unwrap()
     }
 
     /// Asserts that the fault is in the status and that the run has its finalizer.
