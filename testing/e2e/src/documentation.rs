@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use fixtures::code_blocks_in;
 use serde::Deserialize;
 use serde_json::Value;
 use testbed::host::{project_root, read};
@@ -26,8 +27,7 @@ pub fn documentation_pages() -> Vec<PathBuf> {
 pub fn documented_resources() -> Vec<(PathBuf, Value)> {
     let mut resources = Vec::new();
     for page in documentation_pages() {
-        for block in read(&page).unwrap().split("```yaml\n").skip(1) {
-            let (yaml, _) = block.split_once("```").unwrap();
+        for yaml in code_blocks_in(&read(&page).unwrap(), "yaml") {
             for document in serde_yaml_ng::Deserializer::from_str(yaml) {
                 let resource = Value::deserialize(document)
                     .unwrap_or_else(|error| panic_with(&format!("{}: {error}", page.display())));

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use fixtures::code_block_with;
 use tempfile::TempDir;
 use testbed::host::{cargo_command, project_root, run};
 use testbed::image::MYSQL;
@@ -56,9 +57,7 @@ impl Guide {
 
     /// Runs the first shell block that contains `words`, and returns its output.
     pub fn run_block(&self, words: &str) -> String {
-        let blocks = self.text.split("```sh\n").skip(1);
-        let mut blocks = blocks.map(|it| it.split_once("```").unwrap().0);
-        self.run(blocks.find(|it| it.contains(words)).expect(words))
+        self.run(code_block_with(&self.text, "sh", words))
     }
 
     /// Runs a script that can use kubectl and the plugin.

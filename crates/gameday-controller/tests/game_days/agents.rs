@@ -7,6 +7,7 @@ use bytes::Bytes;
 use dial::{DialFuture, Dialer, Transport};
 use fake_api::FakeApi;
 use fake_api::crash::CrashInjector;
+use fixtures::TestCa;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -38,13 +39,12 @@ pub(crate) fn allow_game_days(api: &FakeApi) {
                 "gameDays": {"blastClassMax": 3}},
         }),
     );
-    let generated = rcgen::generate_simple_self_signed(["katazuke-gameday".to_owned()]).unwrap();
-    let certificate = generated.cert.pem();
-    let key = generated.signing_key.serialize_pem();
+    let ca = TestCa::generate();
+    let issued = ca.issue("katazuke-gameday", None, &[]);
     let credentials = [
-        ("ca.crt", &certificate),
-        ("tls.crt", &certificate),
-        ("tls.key", &key),
+        ("ca.crt", &ca.pem()),
+        ("tls.crt", &issued.certificate),
+        ("tls.key", &issued.key),
     ];
     put_secret(api, "shop-gameday", &credentials);
     let app = "app".to_owned();

@@ -121,44 +121,23 @@ fn controller_routes_match_baseline() {
 #[cfg(target_os = "linux")]
 mod agent {
     use dial::DialError;
-    use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+    use fixtures::{Credentials, TestCa};
 
     use super::*;
 
-    /// Returns a certificate and its key.
-    fn issue(
-        ca: &CertifiedIssuer<'_, KeyPair>,
-        name: &str,
-        organization: Option<&str>,
-    ) -> (String, String) {
-        let key = KeyPair::generate().unwrap();
-        let mut params = CertificateParams::new([name.to_owned()]).unwrap();
-        params.distinguished_name.push(DnType::CommonName, name);
-        if let Some(organization) = organization {
-            params
-                .distinguished_name
-                .push(DnType::OrganizationName, organization);
-        }
-        (
-            params.signed_by(&key, ca).unwrap().pem(),
-            key.serialize_pem(),
-        )
-    }
-
     #[tokio::test]
     async fn agent_routes_match_baseline() {
-        let mut params = CertificateParams::default();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let ca = TestCa::generate();
+        let issue = |name, organization| ca.issue(name, organization, &[]);
         let authority = &ca.pem();
-        let instance = issue(&ca, "shop-0", Some("katazuke-instance"));
-        let game_days = issue(&ca, "katazuke-gameday", None);
+        let instance = issue("shop-0", Some("katazuke-instance"));
+        let game_days = issue("katazuke-gameday", None);
         let directory = tempfile::tempdir().unwrap();
         for (file, pem) in [
             ("ca.crt", authority),
-            ("tls.crt", &instance.0),
-            ("tls.key", &instance.1),
-            ("gameday.crt", &game_days.0),
+            ("tls.crt", &instance.certificate),
+            ("tls.key", &instance.key),
+            ("gameday.crt", &game_days.certificate),
         ] {
             fs::write(directory.path().join(file), pem).unwrap();
         }
@@ -177,16 +156,16 @@ mod agent {
         let environment = fs::read_to_string(format!("/proc/{}/environ", agent.0.id())).unwrap();
         assert!(environment.contains("MYSQL_ASYNC_BUFFER_POOL_CAP=4\0"));
 
-        for (listener, (certificate, key)) in &[
-            ("agent-for-operator", issue(&ca, "katazuke-operator", None)),
+        for (listener, Credentials { certificate, key }) in &[
+            ("agent-for-operator", issue("katazuke-operator", None)),
             (
                 "agent-for-peers",
-                issue(&ca, "shop-1", Some("katazuke-instance")),
+                issue("shop-1", Some("katazuke-instance")),
             ),
             ("agent-for-gameday", game_days),
             (
                 "agent-for-proxies",
-                issue(&ca, "shop-proxy", Some("katazuke-proxy")),
+                issue("shop-proxy", Some("katazuke-proxy")),
             ),
         ] {
             let credentials = dial::TlsCredentials {

@@ -2,7 +2,7 @@
 //! needed to fix it.
 
 use e2e::{ClusterFixture, SharedCluster, Topology, Undo, plugin, test_bed};
-use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair, date_time_ymd};
+use fixtures::{Credentials, TestCa};
 use serde_json::{Value, json};
 use testbed::cluster::LinkCut;
 use testbed::harness::{Signal, extract_approval};
@@ -98,23 +98,12 @@ fn an_unbound_pvc() {
 fn an_expired_ca() {
     let cluster = ClusterFixture::create("why-certificate", &json!({}));
     cluster.wait_until_healthy();
-    let (certificate, key) = expired_ca();
+    let Credentials { certificate, key } = TestCa::expired();
     let patch = json!({"stringData": {"tls.crt": certificate, "tls.key": key}});
     cluster.kubectl(&["patch", "secret/shop-ca", "--patch", &patch.to_string()]);
     let command = "kubectl -n e2e-why-certificate delete secret shop-ca";
     cluster.wait_for_explanation(&["Secret shop-ca", "expired on 2021-01-01", command]);
     delete_cluster(&cluster);
-}
-
-/// Returns the certificate and key as PEM.
-fn expired_ca() -> (String, String) {
-    let mut params = CertificateParams::new(Vec::new()).unwrap();
-    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    params.not_before = date_time_ymd(2011, 1, 1);
-    params.not_after = date_time_ymd(2021, 1, 1);
-    let key = KeyPair::generate().unwrap();
-    let certificate = params.self_signed(&key).unwrap();
-    (certificate.pem(), key.serialize_pem())
 }
 
 // Faults that leave a cluster whole: one after the other on the same three instances.

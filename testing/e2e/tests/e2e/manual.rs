@@ -6,6 +6,7 @@
 use std::sync::Mutex;
 
 use e2e::{ClusterFixture, documentation_pages, documented_resources, test_bed};
+use fixtures::TestCa;
 use serde_json::{Value, json};
 use testbed::host::read;
 use testbed::image::{MYSQL, MYSQL_8_4};
@@ -147,7 +148,7 @@ fn supply_certificate(cluster: &ClusterFixture, spec: &mut Value) {
             format!("*.{name}.{namespace}.svc"),
             format!("{name}-primary.{namespace}.svc"),
         ];
-        platform::supply_certificate(cluster, &platform::company_ca(), &names, 2098);
+        platform::supply_certificate(cluster, &TestCa::generate(), &names, 2098);
         spec["tls"]["secretName"] = json!(platform::CERTIFICATE_SECRET);
     }
 }

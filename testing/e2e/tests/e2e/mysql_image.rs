@@ -5,6 +5,7 @@ use std::fs;
 use std::process::{Command, Output};
 
 use e2e::{ClusterFixture, test_bed};
+use fixtures::TestCa;
 use manifests::names;
 use serde_json::json;
 use testbed::harness::pod_is_ready;
@@ -87,7 +88,7 @@ fn chroot_plugin_finds_the_home_directory_without_nss_modules() {
 
 #[test]
 fn chroot_plugin_reports_an_unknown_api_server() {
-    let ca = rcgen::generate_simple_self_signed([]).unwrap().cert.pem();
+    let ca = TestCa::generate().pem();
     let kubeconfig = json!({
         "current-context": "test",
         "contexts": [{"name": "test", "context": {"cluster": "test"}}],

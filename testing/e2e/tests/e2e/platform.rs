@@ -1,7 +1,7 @@
 //! Clusters on a restrictive platform: admission policies, sidecars, drains, DNS and certificates.
 
 use e2e::{ClusterFixture, Undo, mysql_image, plugin, test_bed};
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use fixtures::TestCa;
 use serde_json::{Value, json};
 use testbed::host::{run, run_with_stdin, write};
 use testbed::workload::{Writer, wall_micros, write_gap};
@@ -231,30 +231,18 @@ fn replicas_reach_a_recreated_pod_without_dns() {
     );
 }
 
-pub(crate) fn company_ca() -> CertifiedIssuer<'static, KeyPair> {
-    let mut params = CertificateParams::default();
-    params
-        .distinguished_name
-        .push(DnType::CommonName, "company");
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
-}
-
 /// Writes the Secret as cert-manager does. The certificate expires at the start of `year`.
 pub(crate) fn supply_certificate(
     cluster: &ClusterFixture,
-    ca: &CertifiedIssuer<'_, KeyPair>,
+    ca: &TestCa,
     names: &[String],
     year: i32,
 ) {
-    let mut params = CertificateParams::new(names).unwrap();
-    params.not_after = rcgen::date_time_ymd(year, 1, 1);
-    let key = KeyPair::generate().unwrap();
-    let certificate = params.signed_by(&key, ca).unwrap();
+    let issued = ca.issue_until(names, year);
     let secret = json!({
         "apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls",
         "metadata": {"name": CERTIFICATE_SECRET, "namespace": cluster.name.namespace},
-        "stringData": {"tls.crt": certificate.pem(), "tls.key": key.serialize_pem(), "ca.crt": ca.pem()},
+        "stringData": {"tls.crt": issued.certificate, "tls.key": issued.key, "ca.crt": ca.pem()},
     });
     test_bed().apply_text(&secret.to_string()).unwrap();
 }
@@ -273,7 +261,7 @@ fn supplied_certificate_is_presented_and_renewed_without_restart() {
         format!("*.shop.{namespace}.svc"),
         format!("shop-primary.{namespace}.svc"),
     ];
-    let ca = company_ca();
+    let ca = TestCa::generate();
     supply_certificate(&cluster, &ca, &names, 2098);
     cluster.apply_spec(&json!({"replicas": 2, "tls": {"secretName": CERTIFICATE_SECRET}}));
     cluster.wait_until_healthy();

@@ -2,6 +2,7 @@
 //! the nodes from a registry in the local cluster's network.
 
 use e2e::{require_fresh_cluster, shell_in_checkout, substitute_official_mysql_image, test_bed};
+use fixtures::code_blocks_in;
 use testbed::cluster::Registry;
 use testbed::harness::{MysqlClusterName, TestHarness, WaitOptions};
 use testbed::host::{project_root, read, run};
@@ -56,9 +57,7 @@ fn the_install_section_yields_a_healthy_cluster() {
 fn install_block(language: &str) -> String {
     let readme = read(&project_root().join("README.md")).unwrap();
     let (_, section) = readme.split_once("\n## Install\n").unwrap();
-    let (_, rest) = section.split_once(&format!("```{language}\n")).unwrap();
-    let (block, _) = rest.split_once("```").unwrap();
-    block.to_owned()
+    code_blocks_in(section, language).next().unwrap().to_owned()
 }
 
 fn shop() -> MysqlClusterName {

@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
 use e2e::{BackgroundClient, ClusterFixture, Guide, test_bed};
+use fixtures::code_blocks_in;
 use serde_json::json;
 use testbed::object_store::ObjectStore;
 
@@ -22,11 +23,7 @@ pub(crate) fn on_call_kubeconfig(
     roles: &[&str],
 ) -> String {
     let namespace = &cluster.name.namespace;
-    for block in GUIDE
-        .split("```yaml\n")
-        .filter(|it| it.contains("\nkind: Role\n"))
-    {
-        let role = block.split_once("```").unwrap().0;
+    for role in code_blocks_in(GUIDE, "yaml").filter(|it| it.contains("\nkind: Role\n")) {
         test_bed()
             .apply_text(&role.replace("namespace: db", &format!("namespace: {namespace}")))
             .unwrap();

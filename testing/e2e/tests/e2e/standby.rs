@@ -4,6 +4,7 @@ use std::time::Instant;
 
 use api::SourcePhase;
 use e2e::{ClientConfig, ClusterFixture, StandaloneServer, TABLE, test_bed};
+use fixtures::code_blocks_in;
 use serde_json::{Value, json};
 use testbed::cluster::CLIENT_NAMESPACE;
 use testbed::harness::StatusSnapshot;
@@ -241,8 +242,8 @@ fn moves_a_server_configured_like_moco_in_with_the_guides_settings() {
     );
     source.sql(&create_account(", RELOAD, SHOW VIEW, TRIGGER, EVENT"));
     let writer = start_application(&source, &standby);
-    let block = MOCO_GUIDE.split("```yaml\n").nth(1).unwrap();
-    let example: Value = serde_yaml_ng::from_str(block.split_once("```").unwrap().0).unwrap();
+    let block = code_blocks_in(MOCO_GUIDE, "yaml").next().unwrap();
+    let example: Value = serde_yaml_ng::from_str(block).unwrap();
     let mut spec = standby_spec(&source, example["spec"]["source"]["tls"].as_str().unwrap());
     spec["source"]["seed"] = example["spec"]["source"]["seed"].clone();
     spec["config"] = example["spec"]["config"].clone();

@@ -6,6 +6,7 @@
 use std::process::{Child, Command};
 
 use e2e::{require_fresh_cluster, shell_in_checkout, substitute_official_mysql_image, test_bed};
+use fixtures::code_blocks;
 use testbed::harness::{MysqlClusterName, TestHarness, WaitOptions};
 use testbed::host::{project_root, read, run, start, write};
 use testbed::image::{BuildProfile, KATAZUKE, build_katazuke, load_katazuke};
@@ -16,8 +17,8 @@ fn the_commands_of_the_tutorial_work_as_described() {
     require_fresh_cluster();
     let mut reader = Reader::default();
     let page = read(&project_root().join("docs/tutorial.md")).unwrap();
-    for block in page.split("```").skip(1).step_by(2) {
-        match block.split_once('\n').unwrap() {
+    for block in code_blocks(&page) {
+        match block {
             ("sh", commands) => commands.lines().for_each(|line| reader.enter(line)),
             ("yaml", text) => write(&project_root().join("target/shop.yaml"), text).unwrap(),
             (language, _) => panic!("a block in `{language}` cannot be checked"),

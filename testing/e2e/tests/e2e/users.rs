@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 
 use e2e::{ClientConfig, ClusterFixture, Undo, test_bed};
+use fixtures::code_blocks_in;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use testbed::workload::AppCredentials;
@@ -13,8 +14,8 @@ const DATABASE: &str = "mysqldatabase/orders";
 
 /// Applies the guide's first example, and waits until it is ready.
 pub(crate) fn apply_example(cluster: &ClusterFixture) {
-    let block = GUIDE.split("```yaml\n").nth(1).unwrap();
-    for document in serde_yaml_ng::Deserializer::from_str(block.split_once("```").unwrap().0) {
+    let block = code_blocks_in(GUIDE, "yaml").next().unwrap();
+    for document in serde_yaml_ng::Deserializer::from_str(block) {
         let mut object = Value::deserialize(document).unwrap();
         object["metadata"]["namespace"] = json!(cluster.name.namespace);
         test_bed().apply_text(&object.to_string()).unwrap();

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use fixtures::TestCa;
 use http::{HeaderValue, Request, Response};
 use http_body_util::{BodyExt, Full, StreamBody};
 use hyper::body::{Frame, Incoming};
@@ -16,7 +17,6 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use kube::Client;
 use kube::client::Body;
-use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, SanType};
 use tokio::net::TcpListener;
 use tokio::sync::broadcast;
 
@@ -31,19 +31,12 @@ const CONSISTENT_LIST: &str = "/api/v1/pods";
 
 /// Writes a CA and a loopback certificate.
 fn certificates(folder: &Path) {
-    let key = KeyPair::generate().unwrap();
-    let mut ca = CertificateParams::default();
-    ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let authority = ca.self_signed(&key).unwrap().pem();
-    let issuer = Issuer::new(ca, key);
-    let key = KeyPair::generate().unwrap();
-    let mut leaf = CertificateParams::default();
-    leaf.subject_alt_names = vec![SanType::IpAddress(LOOPBACK)];
-    let leaf = leaf.signed_by(&key, &issuer).unwrap();
+    let ca = TestCa::generate();
+    let leaf = ca.issue("localhost", None, &[]);
     for (name, text) in [
-        ("ca", authority),
-        ("crt", leaf.pem()),
-        ("key", key.serialize_pem()),
+        ("ca", ca.pem()),
+        ("crt", leaf.certificate),
+        ("key", leaf.key),
     ] {
         std::fs::write(folder.join(name), text).unwrap();
     }

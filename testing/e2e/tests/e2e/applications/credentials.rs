@@ -3,6 +3,7 @@
 use std::fmt::{Debug, Display};
 
 use e2e::{ClusterFixture, mysql_image, test_bed};
+use fixtures::code_blocks_in;
 use serde_json::{Value, json};
 use testbed::cluster::ClusterError;
 
@@ -119,9 +120,7 @@ pub(super) fn assert_error(result: Result<impl Debug, impl Display>, code: u16) 
 
 /// The guide's first manifest of this kind.
 fn example(guide: &str, kind: &str) -> Value {
-    let blocks = guide
-        .split("```")
-        .filter_map(|block| block.strip_prefix("yaml"));
+    let blocks = code_blocks_in(guide, "yaml");
     let mut objects = blocks.map(|block| serde_yaml_ng::from_str::<Value>(block).unwrap());
     objects.find(|object| object["kind"] == kind).unwrap()
 }

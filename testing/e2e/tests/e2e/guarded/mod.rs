@@ -6,6 +6,7 @@ mod full_quota;
 pub(crate) mod webhook;
 
 use e2e::{ClusterFixture, Undo, test_bed};
+use fixtures::code_block_with;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use testbed::object_store::ObjectStore;
@@ -129,9 +130,7 @@ pub(crate) fn apply_default_limits(cluster: &ClusterFixture, limits: &Value) {
 }
 
 fn yaml_block(page: &str, word: &str) -> Value {
-    let blocks = page.split("```yaml\n").skip(1);
-    let mut blocks = blocks.map(|it| it.split_once("```").unwrap().0);
-    serde_yaml_ng::from_str(blocks.find(|it| it.contains(word)).unwrap()).unwrap()
+    serde_yaml_ng::from_str(code_block_with(page, "yaml", word)).unwrap()
 }
 
 fn selector(cluster: &ClusterFixture) -> Value {
