@@ -79,9 +79,11 @@ impl<'a> Recovery<'a> {
         let page = project_root().join("docs/reference/backup-format.md");
         let page = fs::read_to_string(page).unwrap();
         let section = page.split_once("## Recover without Katazuke").unwrap().1;
-        let block = section.split("```sh\n").nth(number).unwrap();
+        let block = fixtures::code_blocks_in(section, "sh")
+            .nth(number - 1)
+            .unwrap();
         let file = self.backups.path("script");
-        fs::write(&file, block.split_once("```").unwrap().0).unwrap();
+        fs::write(&file, block).unwrap();
         let wrappers = self.backups.directory.path().display();
         let path = format!("{wrappers}:{}", std::env::var("PATH").unwrap());
         let mut bash = Command::new("timeout");

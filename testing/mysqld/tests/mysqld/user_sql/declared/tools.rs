@@ -31,9 +31,7 @@ const GUIDE: &str = concat!(
 
 /// The guide's account of this name, with the password `secret`.
 pub(super) fn documented_user(name: &str) -> User {
-    let mut blocks = GUIDE.split("```");
-    let block = blocks.find(|it| it.contains(&format!("\n  name: {name}\n")));
-    let yaml = block.unwrap().trim_start_matches("yaml");
+    let yaml = fixtures::code_block_with(GUIDE, "yaml", &format!("\n  name: {name}\n"));
     let resource: Value = serde_yaml_ng::from_str(yaml).unwrap();
     let field = |name: &str, default| resource["spec"].get(name).cloned().unwrap_or(default);
     User {
