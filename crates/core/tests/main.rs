@@ -3,9 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
 
 mod conditions;
-mod convergence;
 mod disruption;
 mod layers;
 mod messages;
 mod scenarios;
-mod world;
+mod waits;

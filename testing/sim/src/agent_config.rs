@@ -18,6 +18,11 @@ impl AgentConfig {
         grace_period_ms: 60_000,
     };
 
+    pub(crate) const OLD: Self = Self {
+        old_instances: u32::MAX,
+        ..Self::DEFAULT
+    };
+
     /// Uses a separate RNG, which leaves the faults of a seed unchanged.
     pub(crate) fn random(seed: u64, profile: Profile) -> Self {
         let mut rng = fastrand::Rng::with_seed(seed ^ 0xa6_e275);

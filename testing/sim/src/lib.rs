@@ -16,6 +16,7 @@ mod catalogue;
 mod clients;
 mod coverage;
 mod deferred;
+mod directed;
 mod disk;
 mod event;
 mod explore;
@@ -57,6 +58,7 @@ mod world;
 
 pub use catalogue::{Scenario, ScenarioReport, UNMODELED_FAULTS, UnmodeledFault, scenarios};
 pub use coverage::{EventCounters, REQUIRED_COUNTERS};
+pub use directed::DirectedCluster;
 pub use explore::{Report, run_seeds};
 pub use external::{CommandReply, ExternalCommand, SimulatedCluster};
 pub use fault_pairs::run_fault_pairs;

@@ -298,7 +298,7 @@ impl Simulation {
 
     /// The real operator awaits its commands, so only a fault lets a `Freeze` outlive its pass.
     fn is_awaited(&self, action: &Action) -> bool {
-        self.availability.only_planned_work
+        (self.availability.only_planned_work || self.is_network_reliable)
             && matches!(
                 action,
                 Action::SendCommand {
@@ -419,13 +419,13 @@ impl Simulation {
         let Some(admission_delay) = self.admit(&action) else {
             return;
         };
-        let is_awaited = self.is_awaited(&action);
+        let is_prompt = self.is_network_reliable || self.is_awaited(&action);
         let network_delay = match self.rng.u32(0..100) {
-            0 if !is_awaited => self.random_between(1_000, 15_000),
+            0 if !is_prompt => self.random_between(1_000, 15_000),
             _ => self.network_delay(),
         };
         let delay = admission_delay + network_delay;
-        if self.rng.u32(0..50) == 0 && !is_awaited {
+        if self.rng.u32(0..50) == 0 && !is_prompt {
             let again = delay + self.random_between(1, 4_000);
             let action = action.clone();
             self.schedule(

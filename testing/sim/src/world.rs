@@ -55,6 +55,8 @@ pub(crate) struct Simulation {
     pub(crate) processes: Vec<Process>,
     pub(crate) nodes: Vec<Node>,
     pub(crate) cuts: BTreeMap<(NetworkEndpoint, NetworkEndpoint), u64>,
+    /// No action or reply is delayed for long, and no action is repeated.
+    pub(crate) is_network_reliable: bool,
     pub(crate) api: ApiServer,
     pub(crate) routing: Routing,
     pub(crate) operators: [Operator; 2],
@@ -117,6 +119,7 @@ impl Simulation {
             processes: Vec::new(),
             nodes,
             cuts: BTreeMap::new(),
+            is_network_reliable: false,
             api: ApiServer::new(),
             routing: Routing::default(),
             operators: [Operator::new(), Operator::new()],
@@ -247,6 +250,7 @@ impl Simulation {
     /// Returns a random network latency, usually short.
     pub(crate) fn network_delay(&mut self) -> u64 {
         match self.rng.u32(0..100) {
+            _ if self.is_network_reliable => 1,
             0..90 => self.random_between(1, 6),
             90..98 => self.random_between(10, 200),
             _ => self.random_between(200, 1500),

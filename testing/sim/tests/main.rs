@@ -1,4 +1,7 @@
 //! The integration tests of the simulator, in one program.
 
+#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
+
+mod convergence;
 mod model_check;
 mod seeds;
