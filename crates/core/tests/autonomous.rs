@@ -1,6 +1,12 @@
 //! Autonomous decisions in a three-instance cluster whose primary is instance 0.
 
-use super::*;
+use gtid::{GtidSet, Uuid};
+use katazuke_core::autonomous::{
+    AutonomousStep, LocalDataDir, LocalInstance, LocalMysqld, LocalServer, PeerReplication,
+    PeerReport, StoredTopology, decide, peers_to_query,
+};
+use katazuke_core::observed::{ClientAccess, PeerRole, ReceiverState};
+use katazuke_core::record::{Demotion, Epoch, Member, Ordinal, Version};
 
 fn uuid(ordinal: u32) -> Uuid {
     Uuid::from_bytes([0xa0 + u8::try_from(ordinal).unwrap(); 16])
@@ -21,7 +27,7 @@ fn member(ordinal: u32) -> Member {
 fn stored_topology() -> StoredTopology {
     StoredTopology {
         standby: false,
-        demotion: crate::record::Demotion::default(),
+        demotion: Demotion::default(),
         version: Version(7),
         epoch: Epoch(2),
         instances: 3,
@@ -142,6 +148,7 @@ fn step(
     decide(local, &peers.into_iter().collect())
 }
 
+#[expect(clippy::panic, reason = "tests panic on failure")]
 fn assert_blocked(
     local: &LocalInstance,
     peers: impl IntoIterator<Item = (Ordinal, PeerReport)>,

@@ -421,6 +421,3 @@ fn check_peer_attached(
         Some(_) | None => Err(PeerDefect::NotConnected),
     }
 }
-
-#[cfg(test)]
-mod tests;

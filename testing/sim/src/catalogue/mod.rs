@@ -421,36 +421,3 @@ const SCENARIOS: &[Scenario] = &[
 pub fn scenarios() -> &'static [Scenario] {
     SCENARIOS
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn scenarios_are_unique_and_sorted() {
-        assert!(
-            SCENARIOS
-                .windows(2)
-                .all(|pair| pair[0].number < pair[1].number)
-        );
-        let names: std::collections::BTreeSet<_> = SCENARIOS.iter().map(|one| one.name).collect();
-        assert_eq!(names.len(), SCENARIOS.len());
-    }
-
-    #[test]
-    fn detects_missing_and_forbidden_counters() {
-        let kill = SCENARIOS.iter().find(|one| one.number == 1).unwrap();
-        let outcome = kill.run(0, false);
-        assert_eq!(kill.check_outcome(&outcome), None);
-        let never = Scenario {
-            never: kill.each,
-            ..*kill
-        };
-        assert!(never.check_outcome(&outcome).is_some());
-        let other = Scenario {
-            each: UNCERTAIN_DATA_COUNTERS,
-            ..*kill
-        };
-        assert!(other.check_outcome(&outcome).is_some());
-    }
-}

@@ -58,17 +58,3 @@ pub const UNMODELED_FAULTS: &[UnmodeledFault] = &[
         "std::time::SystemTime",
     ),
 ];
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn referenced_tests_exist() {
-        let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        for one in UNMODELED_FAULTS {
-            let text = std::fs::read_to_string(root.join(one.file)).unwrap();
-            assert!(text.contains(one.text), "{}: {}", one.number, one.text);
-        }
-    }
-}

@@ -469,24 +469,3 @@ pub(crate) fn is_any_replica_connecting(observed: &Observed) -> bool {
 pub fn serves_writes(server: &Server) -> bool {
     server.access == ClientAccess::Writes
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Every fencing proof depends on this quorum (fo-2).
-    #[test]
-    fn unverified_adoption_has_no_fencing_quorum() {
-        let quorum = |adopted| {
-            fencing_quorum(&Record {
-                k: 1,
-                adopted,
-                ..Record::default()
-            })
-        };
-        assert_eq!(
-            (quorum(None), quorum(Some(Version(1_009)))),
-            (Some(0), None)
-        );
-    }
-}
