@@ -1,5 +1,4 @@
 //! Development tasks behind `cargo xtask`.
 
-pub mod bench;
 pub mod dist;
 pub mod generate;

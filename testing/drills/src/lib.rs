@@ -1,5 +1,4 @@
-//! Fault drills, the demo and the benchmark, which run on the test bed.
+//! Fault drills and the demo, which run on the test bed.
 
-pub mod bench;
 pub mod demo;
 pub mod drill;

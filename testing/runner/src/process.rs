@@ -70,7 +70,7 @@ fn in_project(mut command: Command, arguments: &str) -> Command {
     command
 }
 
-pub fn with_mysqld<'a>(
+pub(crate) fn with_mysqld<'a>(
     command: &'a mut Command,
     series: &str,
 ) -> Result<&'a mut Command, StepError> {

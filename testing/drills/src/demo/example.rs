@@ -15,7 +15,7 @@ const STATUS_SECONDS_MAX: u64 = 120;
 const READY_SECONDS_MAX: u64 = 600;
 
 /// Returns the seconds until the cluster was Healthy.
-pub(crate) fn create<C: Environment>(
+pub fn create<C: Environment>(
     harness: &TestHarness<C>,
     name: &MysqlClusterName,
     mysql_image: &str,

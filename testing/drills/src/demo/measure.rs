@@ -18,19 +18,19 @@ const STABLE_PERIOD: Duration = Duration::from_secs(3);
 const SWITCHOVER_REQUESTS_MAX: u32 = 3;
 
 /// A running workload.
-pub(crate) trait Workload {
+pub trait Workload {
     /// The writes attempted so far.
     fn history(&mut self) -> Result<&WriteHistory, HarnessError>;
 }
 
 /// Measures the steps of one run.
 #[derive(Debug)]
-pub(crate) struct StepRunner<'a, C> {
+pub struct StepRunner<'a, C> {
     harness: &'a TestHarness<C>,
     name: MysqlClusterName,
     goal: Goal,
     first_epoch: Option<u64>,
-    pub(crate) report: DemoReport,
+    pub report: DemoReport,
 }
 
 /// The state in which a step starts.
@@ -48,11 +48,7 @@ struct StepEnd {
 }
 
 impl<'a, C: Environment> StepRunner<'a, C> {
-    pub(crate) fn new(
-        harness: &'a TestHarness<C>,
-        name: MysqlClusterName,
-        ready_seconds: f64,
-    ) -> Self {
+    pub fn new(harness: &'a TestHarness<C>, name: MysqlClusterName, ready_seconds: f64) -> Self {
         Self {
             harness,
             name,
@@ -66,7 +62,7 @@ impl<'a, C: Environment> StepRunner<'a, C> {
     }
 
     /// Calls `inject` with the name of the primary's Pod and measures the recovery.
-    pub(crate) fn measure(
+    pub fn measure(
         &mut self,
         fault: &Fault,
         workload: &mut impl Workload,
@@ -206,7 +202,7 @@ impl<'a, C: Environment> StepRunner<'a, C> {
     }
 
     /// Records the final history, and checks that no two servers acknowledged writes at once.
-    pub(crate) fn check_single_primary(&mut self, history: &WriteHistory) -> Result<(), DemoError> {
+    pub fn check_single_primary(&mut self, history: &WriteHistory) -> Result<(), DemoError> {
         self.report.terms = primary_terms(history);
         self.report.series = html::write_series(history, &self.report.terms);
         let Some(first_epoch) = self.first_epoch else {

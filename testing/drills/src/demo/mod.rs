@@ -4,9 +4,9 @@
 mod completion;
 mod context;
 mod error;
-pub(crate) mod example;
+pub mod example;
 mod html;
-pub(crate) mod measure;
+pub mod measure;
 mod operator_killer;
 mod proxy;
 mod report;
@@ -109,7 +109,7 @@ fn run_and_verify(
 }
 
 /// Verifies the data and the logs.
-pub(crate) fn verify_demo(
+pub fn verify_demo(
     play: &mut DemoRun<'_>,
     history: &WriteHistory,
     terminal: &mut Terminal,
@@ -168,7 +168,7 @@ pub fn start_demo<'a>(
     Ok(DemoRun::new(harness, name, writer, ready_seconds))
 }
 
-pub(crate) fn start_writer(
+pub fn start_writer(
     harness: &TestHarness,
     name: &MysqlClusterName,
     table: &str,

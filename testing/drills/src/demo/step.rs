@@ -69,7 +69,7 @@ pub struct DemoRun<'a> {
 }
 
 impl<'a> DemoRun<'a> {
-    pub(crate) fn new(
+    pub fn new(
         harness: &'a TestHarness,
         name: MysqlClusterName,
         writer: Writer,
@@ -125,7 +125,7 @@ impl<'a> DemoRun<'a> {
         Ok(history)
     }
 
-    pub(crate) fn report_mut(&mut self) -> &mut DemoReport {
+    pub fn report_mut(&mut self) -> &mut DemoReport {
         &mut self.steps.report
     }
 

@@ -17,7 +17,6 @@ mod comparison;
 pub mod directory_store;
 pub mod failed_primary;
 pub mod gateway;
-pub mod idle;
 pub mod instance;
 pub mod jobs;
 pub mod pki;
