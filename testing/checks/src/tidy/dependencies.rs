@@ -31,7 +31,7 @@ const BANS: &[(&str, &str)] = &[
     ("kubeconfig leader agent", "api"),
     (
         "manifests gameday gameday-controller backup proxy verify kubectl-katazuke fake-agent e2e \
-         testbed drills xtask",
+         testbed drills bench xtask",
         "operator agent",
     ),
     ("operator copy compare", "agent"),
@@ -39,6 +39,7 @@ const BANS: &[(&str, &str)] = &[
     ("compare", "copy"),
     ("verify", "session"),
     ("katazuke", "testbed xtask"),
+    ("drills xtask", "fake-agent"),
 ];
 
 /// The direct dependencies of each package.
