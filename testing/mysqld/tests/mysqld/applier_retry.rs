@@ -1,18 +1,16 @@
 //! Restarting an applier that a transient error has stopped.
 
 use katazuke_core::observed::{ReplicationError, ReplicationErrorKind};
-use mysql_async::prelude::Queryable;
 use wire::ServerState;
 
-use crate::no_op_transactions::{run_as_admin, wait_until_applied};
-use crate::tier::Cluster;
+use crate::tier::sql::{Sql, run_as_admin};
+use crate::tier::{Cluster, wait::wait_until_applied};
 
 async fn stop_applier_with_locking_read(cluster: &Cluster) {
-    let mut reader = cluster.instances[1].admin_client().await.unwrap();
+    let mut reader = cluster.admin(1).await;
     reader
-        .query_drop("BEGIN; SELECT * FROM d.t FOR SHARE")
-        .await
-        .unwrap();
+        .run_verbatim("BEGIN; SELECT * FROM d.t FOR SHARE")
+        .await;
     run_as_admin(cluster, 0, "UPDATE d.t SET n = n + 1").await;
     let error = |server: &ServerState| {
         server
@@ -26,7 +24,7 @@ async fn stop_applier_with_locking_read(cluster: &Cluster) {
         .await;
     let ReplicationError { kind, text } = ReplicationError::parse(&error(&server).unwrap());
     assert_eq!(kind, ReplicationErrorKind::Transient, "{text}");
-    reader.query_drop("ROLLBACK").await.unwrap();
+    reader.run("ROLLBACK").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,10 +3,9 @@
 
 use std::time::{Duration, Instant};
 
-use crate::tier::{
-    Cluster, WAIT_TIMEOUT, received_gtids,
-    writers::{assert_rows_present, start_writers, wait_for_writes},
-};
+use crate::tier::wait::{retry, wait_until};
+use crate::tier::writers::{assert_rows_present, start_writers, wait_for_writes};
+use crate::tier::{Cluster, sql::Sql};
 use gtid::GtidSet;
 use mysql_async::prelude::Queryable;
 use nix::sys::signal::Signal;
@@ -15,38 +14,24 @@ use wire::{AgentState, Command, MysqldState, PeerStatus};
 /// Retries a write until it commits, and returns the elapsed time.
 async fn wait_until_writable(cluster: &Cluster, row: u64) -> Duration {
     let started = Instant::now();
-    let mut last = String::new();
-    while started.elapsed() < WAIT_TIMEOUT {
+    retry(async || {
         let written = async {
             let mut client = cluster.instances[0].client().await?;
             let insert = format!("INSERT INTO w VALUES ({row})");
             client.query_drop(insert).await
         };
         match tokio::time::timeout(Duration::from_secs(20), written).await {
-            Ok(Ok(())) => return started.elapsed(),
-            Ok(Err(error)) => last = error.to_string(),
-            Err(_) => "a write waits".clone_into(&mut last),
+            Ok(result) => result.map_err(|error| error.to_string()),
+            Err(_) => Err("a write waits".to_owned()),
         }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    panic!(
-        "no writes: {last}\nlog: {}",
-        cluster.instances[0].log_tail()
-    );
+    })
+    .await;
+    started.elapsed()
 }
 
 async fn wait_for_log_message(cluster: &Cluster, ordinal: usize, message: &str) {
-    let started = Instant::now();
-    while started.elapsed() < WAIT_TIMEOUT {
-        if cluster.instances[ordinal].log().contains(message) {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    panic!(
-        "the log of instance {ordinal} does not contain {message:?}\nlog: {}",
-        cluster.instances[ordinal].log_tail()
-    );
+    let is_logged = async || cluster.instances[ordinal].log().contains(message);
+    wait_until(&format!("{message:?} in the log of {ordinal}"), is_logged).await;
 }
 
 fn assert_resume_blocked(state: AgentState, expected: &str) {
@@ -74,7 +59,7 @@ async fn killed_primary_resumes_without_operator_or_data_loss() {
     eprintln!("killed to serving again, ten seconds of silence included: {gap:?}");
 
     let acknowledged = writers.finish().await;
-    let mut client = cluster.instances[0].client().await.unwrap();
+    let mut client = cluster.app(0).await;
     assert_rows_present(&acknowledged, &mut client).await;
     let (_, metrics) = cluster.instances[0].probe("/metrics").await;
     assert!(
@@ -100,11 +85,7 @@ async fn killed_primary_resumes_without_operator_or_data_loss() {
     assert_eq!(primary.semi_sync.no_tx, 0);
     let all = primary.executed;
     for ordinal in [1, 2] {
-        cluster
-            .wait_for_server(ordinal, "everything", |server| {
-                received_gtids(server).contains(&all)
-            })
-            .await;
+        cluster.wait_for_received(ordinal, &all).await;
     }
     // A command with a newer version clears the report.
     cluster.increment_version();
@@ -120,8 +101,7 @@ async fn primary_does_not_resume_after_any_acker_was_fenced() {
     cluster.execute(1, Command::Fence).await;
     // The fence outlives the agent.
     cluster.instances[1].signal_mysqld(Signal::SIGKILL);
-    cluster.instances[1].kill_agent();
-    cluster.instances[1].start();
+    cluster.instances[1].restart_agent();
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
     let seen = cluster.record_version().version;
     let expected = format!(
@@ -166,23 +146,18 @@ async fn primary_does_not_resume_without_enough_replicas() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn single_instance_resumes_unless_stopped_by_operator() {
-    let mut cluster = Cluster::start_empty(1).await;
-    cluster.bootstrap().await;
+    let mut cluster = Cluster::start_bootstrapped(1).await;
     cluster.execute(0, Command::Open { k: 0 }).await;
     cluster.execute(0, Command::EnsureApp).await;
-    let mut client = cluster.instances[0].client().await.unwrap();
-    client
-        .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
-        .await
-        .unwrap();
+    let mut client = cluster.app(0).await;
+    client.run("CREATE TABLE w (id BIGINT PRIMARY KEY)").await;
     cluster.publish_topology(0, 0, &[]).await;
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
     wait_until_writable(&cluster, 1).await;
 
     // Simulate a container restart.
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
-    cluster.instances[0].kill_agent();
-    cluster.instances[0].start();
+    cluster.instances[0].restart_agent();
     wait_until_writable(&cluster, 2).await;
 
     cluster.stop(0).await;
@@ -192,8 +167,7 @@ async fn single_instance_resumes_unless_stopped_by_operator() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn peer_and_operator_routes_require_matching_certificates() {
-    let cluster = Cluster::start_empty(1).await;
-    cluster.bootstrap().await;
+    let cluster = Cluster::start_bootstrapped(1).await;
     let instance = &cluster.instances[0];
     let request = |uid: &str| {
         serde_json::to_vec(&wire::PeerStatusRequest {

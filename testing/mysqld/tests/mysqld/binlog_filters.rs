@@ -1,8 +1,8 @@
 //! Binary log filters that reach mysqld without passing the agent's check of my.cnf.
 
-use wire::{AgentState, BinlogFilters, Command, CommandOutcome, VolumeState};
+use wire::{AgentState, BinlogFilters, Command};
 
-use crate::tier::Cluster;
+use crate::tier::{Cluster, commands::assert_refused};
 
 fn filters(state: AgentState) -> BinlogFilters {
     *state.binlog_filters.unwrap_or_default()
@@ -21,10 +21,7 @@ async fn a_filter_from_the_image_is_reported_and_keeps_writes_disabled() {
     };
     assert_eq!(filters(cluster.boot(0).await), expected);
     let outcome = cluster.send(0, Command::Open { k: 0 }).await.outcome;
-    assert!(
-        matches!(outcome, CommandOutcome::Refused { .. }),
-        "{outcome:?}"
-    );
+    assert_refused(&outcome);
     cluster.kill_mysqld(0).await;
     expected.survives_restart = true;
     assert_eq!(filters(cluster.boot(0).await), expected);
@@ -75,8 +72,7 @@ async fn an_older_agents_filter_outlasts_a_failure_to_write_the_record() {
             std::fs::create_dir(&spare).unwrap();
         }
         cluster.instances[0].start();
-        let is_scanned = |it: &AgentState| matches!(it.volume, VolumeState::Data { .. });
-        cluster.wait_for_state(0, "the volume", is_scanned).await;
+        cluster.wait_for_data(0).await;
         if is_record_blocked {
             std::fs::remove_dir(&spare).unwrap();
         }

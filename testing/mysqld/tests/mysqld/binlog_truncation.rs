@@ -8,34 +8,22 @@ use std::{
     time::{Instant, SystemTime, UNIX_EPOCH},
 };
 
-use crate::tier::failed_primary::FailedPrimary;
-use crate::tier::writers::row_ids;
-use crate::tier::{Cluster, uuid_of};
+use crate::tier::commands::assert_refused_as;
+use crate::tier::state::data_of;
+use crate::tier::{Cluster, failed_primary::FailedPrimary, sql::Sql, uuid_of, writers::row_ids};
 use gtid::GtidSet;
-use mysql_async::{Conn, prelude::Queryable};
+use mysql_async::Conn;
 use nix::sys::signal::Signal;
 use wire::{
-    AgentState, Command, CommandOutcome, DataDirState, MysqldState, RejectionReason,
+    AgentState, Command, CommandOutcome, CommandResponse, MysqldState, RejectionReason,
     RollbackArchiveListing, RollbackArchiveReason, RollbackMarker, RollbackMethod, VolumeState,
     archive_exit,
 };
 
-fn on_disk(state: &AgentState) -> DataDirState {
-    let VolumeState::Data { on_disk } = &state.volume else {
-        panic!("{:?}", state.volume)
-    };
-    on_disk.clone()
-}
-
-fn rejection_message(outcome: &CommandOutcome) -> &str {
-    let CommandOutcome::Refused {
-        refusal: RejectionReason::WrongState,
-        message,
-    } = outcome
-    else {
-        panic!("not refused: {outcome:?}")
-    };
-    message
+#[track_caller]
+fn assert_refusal(reply: &CommandResponse, cause: &str) {
+    let message = assert_refused_as(&reply.outcome, RejectionReason::WrongState);
+    assert!(message.contains(cause), "{message}");
 }
 
 /// Decodes an archive with mysqlbinlog.
@@ -75,8 +63,8 @@ fn archive_contents(cluster: &Cluster, state: &AgentState) -> (GtidSet, Vec<Path
     (archive.gtids.clone(), files)
 }
 
-async fn checksum(client: &mut Conn) -> Option<(String, Option<u64>)> {
-    client.query_first("CHECKSUM TABLE w").await.unwrap()
+async fn checksum(client: &mut Conn) -> (String, Option<u64>) {
+    client.value("CHECKSUM TABLE w").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -106,22 +94,15 @@ async fn killed_primary_rejoins_with_its_data_and_new_uuid() {
     );
     assert_ne!(state.incarnation, before.incarnation);
     assert!(server.executed.intersect(&tail).is_empty());
-    assert_eq!(on_disk(&state).rollback, None);
+    assert_eq!(data_of(&state).rollback, None);
 
     // The former primary replicates from the new one and ends up with the same data.
-    let mut client = cluster.instances[1].client().await.unwrap();
-    client
-        .query_drop("INSERT INTO w VALUES (1000000)")
-        .await
-        .unwrap();
+    let mut client = cluster.app(1).await;
+    client.run("INSERT INTO w VALUES (1000000)").await;
     let written = cluster.query_server(1).await.executed;
-    cluster
-        .wait_for_server(0, "what the new primary wrote", |server| {
-            server.executed.contains(&written)
-        })
-        .await;
+    cluster.wait_for_executed(0, &written).await;
     cluster.execute(0, Command::ServeReads).await;
-    let mut replica = cluster.instances[0].client().await.unwrap();
+    let mut replica = cluster.app(0).await;
     assert_eq!(row_ids(&mut replica).await, row_ids(&mut client).await);
     assert_eq!(checksum(&mut replica).await, checksum(&mut client).await);
 
@@ -205,11 +186,7 @@ async fn check_archive_expiry(stuck: &FailedPrimary) {
         (drop(&archive.name, &stuck.kept, 0), "holds"),
     ] {
         let reply = cluster.send(0, act).await;
-        assert!(
-            rejection_message(&reply.outcome).contains(why),
-            "{:?}",
-            reply.outcome
-        );
+        assert_refusal(&reply, why);
         assert_eq!(reply.state.archives.len(), 1);
     }
     let act = drop(&archive.name, &archive.gtids, 0);
@@ -227,43 +204,31 @@ async fn rejects_truncation_after_recovery_or_clean_shutdown() {
     cluster.boot(0).await;
     cluster.execute(0, Command::Kill).await;
     let state = cluster.state(0).await;
-    let recovered = on_disk(&state);
+    let recovered = data_of(&state);
     let [former, last] = recovered.last_binlogs.as_slice() else {
         panic!("{recovered:?}")
     };
     assert!(!former.in_use && last.in_use && former.gtids.contains(&stuck.unacknowledged));
     let reply = stuck.truncate_binlog().await;
-    assert!(rejection_message(&reply.outcome).contains("is not confined to the last binlog"));
-    assert_eq!(on_disk(&reply.state).rollback, None, "nothing was begun");
+    assert_refusal(&reply, "is not confined to the last binlog");
+    assert_eq!(data_of(&reply.state).rollback, None, "nothing was begun");
     assert_eq!(reply.state.archives, []);
-    assert!(on_disk(&reply.state).binlog.contains(&stuck.unacknowledged));
+    assert!(data_of(&reply.state).binlog.contains(&stuck.unacknowledged));
 
     // A clean shutdown confirms waiting commits without an acknowledgement (fact 5).
     let stuck = FailedPrimary::terminated_by(3, Signal::SIGTERM).await;
     let reply = stuck.truncate_binlog().await;
-    assert!(
-        rejection_message(&reply.outcome).contains("in-use flag"),
-        "{:?}",
-        reply.outcome
-    );
-    assert!(on_disk(&reply.state).last_binlogs.last().unwrap().stopped);
-    assert_eq!(on_disk(&reply.state).rollback, None);
+    assert_refusal(&reply, "in-use flag");
+    assert!(data_of(&reply.state).last_binlogs.last().unwrap().stopped);
+    assert_eq!(data_of(&reply.state).rollback, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn detects_truncated_transactions_already_committed_in_innodb() {
-    let cluster = Cluster::start_writable(1).await;
-    let mut client = cluster.instances[0].client().await.unwrap();
-    client
-        .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
-        .await
-        .unwrap();
+    let (cluster, mut client) = Cluster::start_with_table(1).await;
     let server = cluster.query_server(0).await;
     for id in 0..5 {
-        client
-            .query_drop(format!("INSERT INTO w VALUES ({id})"))
-            .await
-            .unwrap();
+        client.run(format!("INSERT INTO w VALUES ({id})")).await;
     }
     cluster.kill_mysqld(0).await;
     cluster.increment_epoch();
@@ -271,18 +236,15 @@ async fn detects_truncated_transactions_already_committed_in_innodb() {
         epoch: 1,
         kept: server.executed.clone(),
     };
-    assert_eq!(
-        cluster.send(0, act.clone()).await.outcome,
-        CommandOutcome::Started
-    );
+    cluster.start_job(0, act.clone()).await;
     let state = cluster
         .wait_for_state(0, "the look after the boot", |state| {
             let given_up = |undo: &RollbackMarker| undo.method == RollbackMethod::Discard;
             matches!(state.mysqld, MysqldState::Gated { .. })
-                && on_disk(state).rollback.as_ref().is_some_and(given_up)
+                && data_of(state).rollback.as_ref().is_some_and(given_up)
         })
         .await;
-    let undo = on_disk(&state).rollback.unwrap();
+    let undo = data_of(&state).rollback.unwrap();
     assert!(
         undo.fallback_reason
             .contains("InnoDB had already committed"),
@@ -300,11 +262,7 @@ async fn detects_truncated_transactions_already_committed_in_innodb() {
         let reply = cluster
             .send_with_preconditions(0, uuid, cluster.record_version(), act)
             .await;
-        assert!(
-            rejection_message(&reply.outcome).contains(expected),
-            "{:?}",
-            reply.outcome
-        );
+        assert_refusal(&reply, expected);
     }
     let kept = server.executed.clone();
     let state = cluster
@@ -398,13 +356,8 @@ async fn truncation_resumes_after_agent_crash_at_any_step() {
             file.set_len(cut_at).unwrap();
         }
         stuck.cluster.instances[0].start();
-        let state = stuck
-            .cluster
-            .wait_for_state(0, "its volume", |state| {
-                matches!(state.volume, VolumeState::Data { .. })
-            })
-            .await;
-        let under_way = on_disk(&state).rollback.unwrap();
+        let state = stuck.cluster.wait_for_data(0).await;
+        let under_way = data_of(&state).rollback.unwrap();
         assert_eq!(under_way.method, RollbackMethod::Trim, "{died}");
         stuck.truncate_and_attach().await;
         let server = stuck.cluster.server(0).await;
@@ -414,7 +367,7 @@ async fn truncation_resumes_after_agent_crash_at_any_step() {
             "{died}"
         );
         let state = stuck.cluster.execute(0, Command::Kill).await;
-        assert_eq!(on_disk(&state).rollback, None, "{died}");
+        assert_eq!(data_of(&state).rollback, None, "{died}");
         assert_eq!(state.archives.len(), 1, "{died}: archived once");
         assert_eq!(state.archives[0].gtids, stuck.unacknowledged, "{died}");
         assert_eq!(fs::metadata(&last).unwrap().len(), cut_at, "{died}");

@@ -2,9 +2,8 @@
 
 use std::time::Instant;
 
-use crate::tier::Cluster;
-use mysql_async::prelude::Queryable;
-use wire::{Command, CommandOutcome, MysqldState};
+use crate::tier::{Cluster, sql::Sql, state::server_of};
+use wire::{Command, MysqldState};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bootstraps_single_instance() {
@@ -26,20 +25,11 @@ async fn bootstraps_single_instance() {
         server.read_only && server.offline && server.executed.is_empty(),
         "{server:#?}"
     );
-    cluster
-        .execute(
-            0,
-            Command::Promote {
-                until: gtid::GtidSet::default(),
-                k: 0,
-            },
-        )
-        .await;
+    let until = gtid::GtidSet::default();
+    cluster.execute(0, Command::Promote { until, k: 0 }).await;
     cluster.execute(0, Command::Open { k: 0 }).await;
     let state = cluster.execute(0, Command::EnsureApp).await;
-    let MysqldState::Running { server } = state.mysqld else {
-        panic!("runs")
-    };
+    let server = server_of(&state);
     assert!(server.app_ready && !server.read_only && !server.offline);
     assert_eq!(server.drift, []);
     let executed = server.executed.clone();
@@ -49,11 +39,8 @@ async fn bootstraps_single_instance() {
         executed,
         "a second EnsureApp writes nothing"
     );
-    let mut client = cluster.instances[0].client().await.unwrap();
-    client
-        .query_drop("CREATE TABLE t (id INT PRIMARY KEY)")
-        .await
-        .unwrap();
+    let mut client = cluster.app(0).await;
+    client.run("CREATE TABLE t (id INT PRIMARY KEY)").await;
     assert_eq!(cluster.instances[0].probe("/readyz").await.0, 200);
     let (_, metrics) = cluster.instances[0].probe("/metrics").await;
     assert!(
@@ -86,11 +73,9 @@ async fn applies_password_change_from_secret() {
 #[tokio::test(flavor = "multi_thread")]
 async fn connection_limit_does_not_trigger_account_update() {
     let cluster = Cluster::start_writable(1).await;
-    let pool = cluster.instances[0].client().await.unwrap();
-    let mut hand = cluster.instances[0].admin_client().await.unwrap();
-    hand.query_drop("SET GLOBAL max_user_connections=1")
-        .await
-        .unwrap();
+    let pool = cluster.app(0).await;
+    let mut hand = cluster.admin(0).await;
+    hand.run("SET GLOBAL max_user_connections=1").await;
     let executed = cluster.query_server(0).await.executed;
     cluster.execute(0, Command::EnsureApp).await;
     assert_eq!(cluster.query_server(0).await.executed, executed);
@@ -102,20 +87,13 @@ async fn bootstraps_three_instances_with_semi_sync() {
     let begun = Instant::now();
     let cluster = Cluster::start_writable(3).await;
     eprintln!("three instances open after {:?}", begun.elapsed());
-    let mut client = cluster.instances[0].client().await.unwrap();
-    client
-        .query_drop("CREATE TABLE t (id INT PRIMARY KEY)")
-        .await
-        .unwrap();
-    client.query_drop("INSERT INTO t VALUES (1)").await.unwrap();
+    let mut client = cluster.app(0).await;
+    client.run("CREATE TABLE t (id INT PRIMARY KEY)").await;
+    client.run("INSERT INTO t VALUES (1)").await;
     let primary = cluster.server(0).await;
     assert!(primary.semi_sync.enabled && primary.semi_sync.k == 1 && primary.semi_sync.no_tx == 0);
     for ordinal in [1, 2] {
-        let replica = cluster
-            .wait_for_server(ordinal, "the row", |server| {
-                server.executed.contains(&primary.executed)
-            })
-            .await;
+        let replica = cluster.wait_for_executed(ordinal, &primary.executed).await;
         assert_ne!(replica.uuid, primary.uuid);
         assert!(replica.read_only && replica.offline);
     }
@@ -125,13 +103,7 @@ async fn bootstraps_three_instances_with_semi_sync() {
 async fn runs_as_unprivileged_user_without_passwd_entry() {
     let cluster = Cluster::start_empty_as(2, Some(54_321)).await;
     cluster.bootstrap().await;
-    let clone = Command::Clone {
-        donor: cluster.endpoint(0).await,
-    };
-    assert_eq!(
-        cluster.send(1, clone).await.outcome,
-        CommandOutcome::Started
-    );
+    cluster.start_clone(1, 0).await;
     cluster.join(1, 0).await;
 }
 
@@ -140,16 +112,12 @@ async fn runs_as_unprivileged_user_without_passwd_entry() {
 #[tokio::test(flavor = "multi_thread")]
 async fn accepts_tls_only_account_and_updates_locked_account_once() {
     let cluster = Cluster::start_writable(1).await;
-    let mut hand = cluster.instances[0].admin_client().await.unwrap();
-    hand.query_drop("ALTER USER 'app'@'%' REQUIRE SSL")
-        .await
-        .unwrap();
+    let mut hand = cluster.admin(0).await;
+    hand.run("ALTER USER 'app'@'%' REQUIRE SSL").await;
     let executed = cluster.query_server(0).await.executed;
     cluster.execute(0, Command::EnsureApp).await;
     assert_eq!(cluster.query_server(0).await.executed, executed);
-    hand.query_drop("ALTER USER 'app'@'%' ACCOUNT LOCK")
-        .await
-        .unwrap();
+    hand.run("ALTER USER 'app'@'%' ACCOUNT LOCK").await;
     let refused = async || match cluster.send(0, Command::EnsureApp).await.outcome {
         wire::CommandOutcome::Failed { message } => message,
         other @ (wire::CommandOutcome::Done

@@ -7,8 +7,9 @@ use tokio::io::{AsyncReadExt, copy};
 use tokio::net::{TcpListener, TcpStream};
 use wire::{Command, CommandOutcome, MysqlEndpoint, ReceiverState, ReplicationStatus};
 
-use crate::no_op_transactions::{run_as_admin, wait_until_applied};
-use crate::tier::{Cluster, WAIT_TIMEOUT};
+use crate::tier::commands::{assert_refused, freeze_command};
+use crate::tier::sql::{Sql, run_as_admin};
+use crate::tier::{Cluster, WAIT_TIMEOUT, wait::wait_until_applied};
 
 /// A cluster that serves reads, with eight rows in `shop.t`.
 async fn cluster_with_table(count: usize) -> Cluster {
@@ -25,10 +26,8 @@ async fn cluster_with_table(count: usize) -> Cluster {
 
 /// A session on instance 1 that survives `offline_mode`.
 async fn session_after(cluster: &Cluster, statements: &str) -> Conn {
-    let mut session = cluster.instances[1].admin_client().await.unwrap();
-    for statement in statements.split(';') {
-        session.query_drop(statement).await.unwrap();
-    }
+    let mut session = cluster.admin(1).await;
+    session.run(statements).await;
     session
 }
 
@@ -95,7 +94,7 @@ async fn failover_with_a_half_received_transaction_kills_no_replica() {
     for replica in [1, 2] {
         limit_transfer(&cluster, replica).await;
     }
-    let mut client = cluster.instances[0].client().await.unwrap();
+    let mut client = cluster.app(0).await;
     let update = "UPDATE t SET v=REPEAT('x', 100000)";
     let update = tokio::spawn(async move { client.query_drop(update).await });
     for replica in [1, 2] {
@@ -114,7 +113,7 @@ async fn failover_with_a_half_received_transaction_kills_no_replica() {
                         WHERE processlist_command LIKE 'Binlog Dump%'";
     wait_for_row(&cluster, 1, &format!("SELECT 1 FROM ({dump_threads}) d")).await;
     let mut admin = session_after(&cluster, "DO 1").await;
-    let connected: Vec<u64> = admin.query(dump_threads).await.unwrap();
+    let connected: Vec<u64> = admin.rows(dump_threads).await;
     let until = cluster.server(1).await.executed;
     cluster
         .execute_with_peers(1, &[2], Command::Promote { until, k: 1 })
@@ -133,10 +132,7 @@ async fn failover_with_a_half_received_transaction_kills_no_replica() {
         .unwrap()
         .unwrap();
     assert_eq!(admin.affected_rows(), 8);
-    assert_eq!(
-        admin.query::<u64, _>(dump_threads).await.unwrap(),
-        connected
-    );
+    assert_eq!(admin.rows::<u64>(dump_threads).await, connected);
     wait_until_applied(&cluster, 2, 1).await;
     assert_eq!(cluster.server(1).await.semi_sync.no_tx, 0);
 }
@@ -148,7 +144,7 @@ async fn promotion_does_not_apply_the_queued_part_of_a_half_received_transaction
     // The lock stands in for a queue that takes long to apply.
     let lock = "BEGIN; SELECT id FROM shop.t WHERE id=2 FOR SHARE";
     let mut reader = session_after(&cluster, lock).await;
-    let mut client = cluster.instances[0].client().await.unwrap();
+    let mut client = cluster.app(0).await;
     let update = "UPDATE t SET v=REPEAT('x', 100000)";
     let update = tokio::spawn(async move { client.query_drop(update).await });
     let waiting = "SELECT 1 FROM performance_schema.data_lock_waits";
@@ -159,8 +155,8 @@ async fn promotion_does_not_apply_the_queued_part_of_a_half_received_transaction
     cluster.execute(1, Command::Fence).await;
     let until = cluster.server(1).await.executed;
     cluster.execute(1, Command::Promote { until, k: 0 }).await;
-    let changed = reader.query_first("SELECT COUNT(v) FROM shop.t FOR SHARE");
-    assert_eq!(changed.await.unwrap(), Some(0));
+    let changed: u32 = reader.value("SELECT COUNT(v) FROM shop.t FOR SHARE").await;
+    assert_eq!(changed, 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -198,7 +194,7 @@ async fn acknowledgements_end_if_the_source_has_another_uuid() {
 #[tokio::test(flavor = "multi_thread")]
 async fn account_change_waits_for_a_busy_applier() {
     let cluster = cluster_with_table(2).await;
-    let mut reader = cluster.instances[1].client().await.unwrap();
+    let mut reader = cluster.app(1).await;
     let mut report = session_after(&cluster, REPORT).await;
     run_as_admin(&cluster, 0, MIGRATION).await;
     wait_for_row(&cluster, 1, APPLIER_IN_STATEMENT).await;
@@ -208,7 +204,7 @@ async fn account_change_waits_for_a_busy_applier() {
         Some(cluster.peer_names(&[0]))
     );
     reader.ping().await.unwrap();
-    report.query_drop("COMMIT").await.unwrap();
+    report.run("COMMIT").await;
     cluster
         .wait_for_server(1, "the new list", |server| {
             assert!(server.read_only);
@@ -231,17 +227,16 @@ async fn long_statement_that_starts_during_an_account_change_is_restarted() {
         .await;
         run_as_admin(&cluster, 0, MIGRATION).await;
         wait_for_row(&cluster, 1, APPLIER_IN_STATEMENT).await;
-        delay.query_drop("UNLOCK TABLES").await.unwrap();
+        delay.run("UNLOCK TABLES").await;
     };
     tokio::join!(cluster.execute_without_peers(1, Command::Peers), migrate);
-    let read_only = report.query_first("SELECT @@super_read_only").await;
-    assert_eq!(read_only.unwrap(), Some(true));
+    assert!(report.value::<bool>("SELECT @@super_read_only").await);
     let server = cluster.server(1).await;
     assert_eq!(
         (server.offline, server.unlocked_peers),
         (false, Some(Vec::new()))
     );
-    report.query_drop("COMMIT").await.unwrap();
+    report.run("COMMIT").await;
     wait_until_applied(&cluster, 1, 0).await;
 }
 
@@ -293,10 +288,7 @@ async fn only_the_sessions_that_block_the_applier_are_ended() {
     assert_eq!(reasons, ["ApplierUnblocked"; 4]);
     report.ping().await.unwrap();
     let outcome = cluster.send(0, Command::UnblockApplier).await.outcome;
-    assert!(
-        matches!(outcome, CommandOutcome::Refused { .. }),
-        "{outcome:?}"
-    );
+    assert_refused(&outcome);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -308,7 +300,7 @@ async fn lag_grows_despite_a_future_timestamp_and_a_stopped_receiver() {
     wait_for_replication(&cluster, "lag", |it| it.lag_seconds >= Some(2)).await;
     cluster.execute(1, Command::Fence).await;
     wait_for_replication(&cluster, "more lag", |it| it.lag_seconds >= Some(3)).await;
-    holder.query_drop("UNLOCK TABLES").await.unwrap();
+    holder.run("UNLOCK TABLES").await;
     wait_for_replication(&cluster, "no lag", |it| it.lag_seconds <= Some(0)).await;
 }
 
@@ -316,8 +308,8 @@ async fn lag_grows_despite_a_future_timestamp_and_a_stopped_receiver() {
 async fn replicas_and_former_primaries_keep_their_logs_small() {
     let cluster = cluster_with_table(2).await;
     let mut admin = session_after(&cluster, "FLUSH STATUS").await;
-    let relay_log = admin.query_first("SELECT @@max_relay_log_size").await;
-    assert_eq!(relay_log.unwrap(), Some(16_u64 << 20));
+    let relay_log: u64 = admin.value("SELECT @@max_relay_log_size").await;
+    assert_eq!(relay_log, 16 << 20);
     cluster.publish_topology(0, 1, &[1]).await;
     let files = async || {
         [
@@ -344,16 +336,7 @@ async fn replicas_and_former_primaries_keep_their_logs_small() {
     assert_eq!(server.executed.only(server.uuid), gtids);
     assert_eq!(files().await, [before[0], before[1] + 1]);
 
-    cluster
-        .execute(
-            0,
-            Command::Freeze {
-                id: "1".to_owned(),
-                wait_milliseconds: 10_000,
-                target: None,
-            },
-        )
-        .await;
+    cluster.execute(0, freeze_command("1", 10_000)).await;
     wait_until_applied(&cluster, 1, 0).await;
     cluster.increment_epoch();
     cluster.promote(1, 1).await;
@@ -372,8 +355,7 @@ async fn donor_reports_a_running_clone() {
     cluster.bootstrap().await;
     assert!(!cluster.server(0).await.donating);
     cluster.instances[1].append_to_my_cnf("loose_clone_max_data_bandwidth=1");
-    let donor = cluster.endpoint(0).await;
-    cluster.send(1, Command::Clone { donor }).await;
+    cluster.start_clone(1, 0).await;
     cluster
         .wait_for_server(0, "a clone", |it| it.donating)
         .await;

@@ -1,13 +1,10 @@
 //! CA rotation without a restart (clustering.md, section 14): trust both CAs, replace the
 //! certificate, then remove the old CA. The agent and mysqld reload the mounted files.
 
-use std::{
-    fs,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{fs, sync::Arc};
 
-use crate::tier::{Cluster, WAIT_TIMEOUT, pki::TestCa};
+use crate::tier::wait::{retry, wait_until};
+use crate::tier::{Cluster, pki::TestCa};
 use mysql_async::{Conn, OptsBuilder, SslOpts};
 use rustls::ClientConfig;
 use wire::{Command, CommandRequest, DurabilityLevel, layout};
@@ -28,11 +25,7 @@ async fn try_command(cluster: &Cluster, client: &Arc<ClientConfig>) -> Result<()
 }
 
 async fn wait_until_commands_accepted(cluster: &Cluster, client: &Arc<ClientConfig>) {
-    let begun = Instant::now();
-    while let Err(error) = try_command(cluster, client).await {
-        assert!(begun.elapsed() < WAIT_TIMEOUT, "{error}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    retry(async || try_command(cluster, client).await).await;
 }
 
 /// Whether mysqld presents a certificate signed by this CA.
@@ -58,8 +51,7 @@ async fn verify_mysqld_certificate(cluster: &Cluster, authority: &TestCa) -> Res
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rotates_ca_and_certificates_without_restart() {
-    let cluster = Cluster::start_empty(1).await;
-    cluster.bootstrap().await;
+    let cluster = Cluster::start_bootstrapped(1).await;
     cluster.execute(0, Command::Open { k: 0 }).await;
     cluster.execute(0, Command::EnsureApp).await;
     let old = cluster.ca();
@@ -86,14 +78,8 @@ async fn rotates_ca_and_certificates_without_restart() {
 
     fs::write(tls.join(layout::TLS_CA), new.pem()).unwrap();
     let signed_by_old = old.client_trusting(&new.pem(), operator);
-    let begun = Instant::now();
-    while try_command(&cluster, &signed_by_old).await.is_ok() {
-        assert!(
-            begun.elapsed() < WAIT_TIMEOUT,
-            "the old one is still trusted"
-        );
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    let is_rejected = async || try_command(&cluster, &signed_by_old).await.is_err();
+    wait_until("the rejection of the old CA", is_rejected).await;
     assert_eq!(
         cluster.instances[0].mysqld_pid(),
         mysqld,
@@ -102,17 +88,12 @@ async fn rotates_ca_and_certificates_without_restart() {
 }
 
 async fn wait_for_mysqld_certificate(cluster: &Cluster, authority: &TestCa) {
-    let begun = Instant::now();
-    while let Err(error) = verify_mysqld_certificate(cluster, authority).await {
-        assert!(begun.elapsed() < WAIT_TIMEOUT, "{error}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    retry(async || verify_mysqld_certificate(cluster, authority).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn supplied_ca_identifies_the_server_but_no_client() {
-    let cluster = Cluster::start_empty(1).await;
-    cluster.bootstrap().await;
+    let cluster = Cluster::start_bootstrapped(1).await;
     cluster.execute(0, Command::Open { k: 0 }).await;
     cluster.execute(0, Command::EnsureApp).await;
     let instance = &cluster.instances[0];

@@ -126,8 +126,7 @@ async fn typed_non_ascii_characters_reach_the_server() {
 #[tokio::test(flavor = "multi_thread")]
 async fn real_client_uses_selected_account_and_database() {
     let cluster = Cluster::start_writable(1).await;
-    let ready = |server: &wire::ServerState| server.app_ready;
-    cluster.wait_for_server(0, "the account", ready).await;
+    cluster.wait_for_app_ready(0).await;
     let instance = &cluster.instances[0];
     let client = write_real_client(instance);
     for (more, is) in [

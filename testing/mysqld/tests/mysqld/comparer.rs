@@ -6,10 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use compare::{Checkpoint, Comparer, Scope, Servers, TableName};
 use gtid::Uuid;
-use mysql_async::prelude::Queryable;
 
-use crate::tier::backup::wait_until;
 use crate::tier::source::{Release, Source};
+use crate::tier::{sql::Sql, wait::wait_until};
 
 const OPTIONS: [&str; 2] = ["--sync-binlog=0", "--innodb-flush-log-at-trx-commit=0"];
 const DIGITS: &str = "CREATE DATABASE d; USE d; CREATE TABLE digits (n INT PRIMARY KEY); \
@@ -136,7 +135,7 @@ async fn each_replica_gets_its_own_result_despite_interruptions() {
     // A replica whose statement is killed is named, and the others continue without it.
     let replica = &instances.servers[2];
     let mut locker = replica.root().await;
-    locker.query_drop("LOCK TABLES d.big WRITE").await.unwrap();
+    locker.run("LOCK TABLES d.big WRITE").await;
     let (uuid, id) = servers.connection_ids()[2];
     let kill = async {
         let state =
@@ -154,7 +153,7 @@ async fn each_replica_gets_its_own_result_despite_interruptions() {
         (error.replica(), error.is_interruption()),
         (Some(uuid), true)
     );
-    locker.query_drop("UNLOCK TABLES").await.unwrap();
+    locker.run("UNLOCK TABLES").await;
     assert_eq!(instances.finish(&mut comparer, 0, &[1]).await, [""; 0]);
     assert_eq!(totals(&comparer), (5, 81_002, vec![0, 1]));
 
@@ -229,11 +228,8 @@ async fn versions_writes_and_local_state_are_no_difference() {
     let owner = instances.servers[0].root_options().user(Some("owner"));
     let mut owner = mysql_async::Conn::new(owner).await.unwrap();
     // Only the replica grants the privileges on this procedure, because it lacks the active role.
-    owner.query_drop("SET ROLE admin").await.unwrap();
-    owner
-        .query_drop("CREATE PROCEDURE d.own() DO 1")
-        .await
-        .unwrap();
+    owner.run("SET ROLE admin").await;
+    owner.run("CREATE PROCEDURE d.own() DO 1").await;
     let local = "INSERT INTO cache VALUES (1); ALTER TABLE counted AUTO_INCREMENT=9; \
          CREATE EVENT expiring ON SCHEDULE AT NOW() + INTERVAL 10 MINUTE DO DO 1";
     instances.corrupt(0, local).await;

@@ -3,15 +3,16 @@
 use std::fs;
 
 use mysql_async::prelude::Queryable;
-use wire::{AgentState, Command, MysqldState, VolumeState};
+use wire::{AgentState, Command, VolumeState};
 
-use crate::tier::{Cluster, instance::Instance};
+use crate::tier::sql::{Sql, run_as_admin};
+use crate::tier::{Cluster, instance::Instance, state::data_of};
 
 /// Returns the values of comma-separated expressions, joined by `|`.
 async fn select(instance: &Instance, expressions: &str) -> String {
     let mut admin = instance.admin_client().await.unwrap();
     let query = format!("SELECT CONCAT_WS('|', {expressions})");
-    admin.query_first(query).await.unwrap().unwrap()
+    admin.value(query).await
 }
 
 /// Replaces my.cnf atomically, as the kubelet does.
@@ -90,7 +91,7 @@ async fn triggers_and_functions_replicate_with_mixed_compression() {
         "CREATE FUNCTION twice(n INT) RETURNS INT RETURN n * 2",
         "CREATE TRIGGER t BEFORE INSERT ON w FOR EACH ROW SET NEW.id = twice(NEW.id)",
     ] {
-        app.query_drop(statement).await.unwrap();
+        app.run(statement).await;
     }
     for (id, compressing, plain) in [(1, primary, replica), (2, replica, primary)] {
         mount(
@@ -106,9 +107,7 @@ async fn triggers_and_functions_replicate_with_mixed_compression() {
         );
         assert_eq!(select(plain, "@@binlog_transaction_compression").await, "0");
         let mut app = primary.client().await.unwrap();
-        app.query_drop(format!("INSERT INTO w VALUES ({id})"))
-            .await
-            .unwrap();
+        app.run(format!("INSERT INTO w VALUES ({id})")).await;
         let executed = cluster.query_server(0).await.executed;
         cluster
             .wait_for_server(1, "the row", |server| server.executed == executed)
@@ -166,7 +165,7 @@ async fn every_listed_variable_works_online_and_in_my_cnf() {
     let instance = &cluster.instances[0];
     let read = async || {
         let mut admin = instance.admin_client().await.unwrap();
-        let mut all: Vec<(String, String)> = admin.query("SHOW GLOBAL VARIABLES").await.unwrap();
+        let mut all: Vec<(String, String)> = admin.rows("SHOW GLOBAL VARIABLES").await;
         all.retain(|(name, _)| wire::variables::is_dynamic(name));
         all
     };
@@ -235,14 +234,12 @@ async fn time_zone_rules_follow_the_image_without_gtids() {
     let instance = &cluster.instances[0];
     let event = "SET time_zone='Europe/Lisbon'; \
          CREATE EVENT shop.e ON SCHEDULE AT '2037-01-01' DISABLE DO DO 1";
-    crate::no_op_transactions::run_as_admin(&cluster, 0, event).await;
+    run_as_admin(&cluster, 0, event).await;
     let converter = instance.path("mysql_tzinfo_to_sql");
     let original = fs::read_to_string(&converter).unwrap();
     let restart_with = async |filter: &str| {
         fs::write(&converter, format!("{} | {filter}\n", original.trim_end())).unwrap();
-        let wire::VolumeState::Data { on_disk } = cluster.kill_mysqld(0).await.volume else {
-            panic!("the volume has no data")
-        };
+        let on_disk = data_of(&cluster.kill_mysqld(0).await);
         let state = cluster.boot(0).await;
         assert_eq!(cluster.query_server(0).await.executed, on_disk.binlog);
         state
@@ -289,7 +286,7 @@ async fn time_zone_rules_that_are_marked_as_manual_stay() {
     let cluster = Cluster::start_writable(1).await;
     let instance = &cluster.instances[0];
     let mark = "INSERT INTO mysql.time_zone_name VALUES ('Katazuke/manual', 1)";
-    crate::no_op_transactions::run_as_admin(&cluster, 0, mark).await;
+    run_as_admin(&cluster, 0, mark).await;
     let converter = instance.path("mysql_tzinfo_to_sql");
     let original = fs::read_to_string(&converter).unwrap();
     let moved = format!("{} | sed 's/, 32400, /, 36000, /'\n", original.trim_end());
@@ -306,9 +303,7 @@ async fn new_pod_returns_to_last_working_config() {
     let instance = &cluster.instances[0];
     replace_pod(&cluster, "back_log=88\nno_such_variable=1").await;
     cluster.execute(0, Command::Boot).await;
-    instance.wait_for_state("failed start", |state| {
-        matches!(&state.mysqld, MysqldState::Gated { last_exit: Some(exit) } if exit.failed_starts == 1)
-    }).await;
+    cluster.wait_for_failed_start(0, 1).await;
     cluster.boot(0).await;
     let message = wait_for_warnings(instance, &["ConfigRolledBack"]).await;
     assert!(
@@ -326,12 +321,12 @@ async fn new_pod_returns_to_last_working_config() {
 async fn a_filter_in_the_mounted_file_loses_no_row_in_a_switchover() {
     let settings = ["binlog_do_db=other", "loose-Binlog-Ignore-DB=shop"];
     let cluster = Cluster::start_writable_with(2, &settings).await;
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
+    let mut admin = cluster.admin(0).await;
     for statement in [
         "CREATE TABLE shop.orders (id INT PRIMARY KEY)",
         "INSERT INTO shop.orders VALUES (1), (2), (3)",
     ] {
-        admin.query_drop(statement).await.unwrap();
+        admin.run(statement).await;
     }
     cluster.switch_over(0, 1).await;
     let rows = select(&cluster.instances[1], "(SELECT COUNT(*) FROM shop.orders)");
@@ -354,8 +349,8 @@ async fn refused_lines_are_omitted_from_every_file_and_named() {
             "{message}"
         );
         let mut admin = instance.admin_client().await.unwrap();
-        let status = admin.query_first("SHOW BINARY LOG STATUS").await.unwrap();
-        let (_, _, filter, _, _): (String, u64, String, String, String) = status.unwrap();
+        let (_, _, filter, _, _): (String, u64, String, String, String) =
+            admin.value("SHOW BINARY LOG STATUS").await;
         assert_eq!(filter, "");
         assert_eq!(select(instance, "@@back_log").await, "77");
     };
@@ -371,16 +366,14 @@ async fn refused_lines_are_omitted_from_every_file_and_named() {
     // Nor does a persisted variable reach the next start.
     let mut admin = instance.admin_client().await.unwrap();
     let persist = "SET PERSIST_ONLY back_log=5";
-    admin.query_drop(persist).await.unwrap();
+    admin.run(persist).await;
     cluster.kill_mysqld(0).await;
     cluster.boot(0).await;
     assert_omitted(&["SettingsOmitted"], "the Pod's copy").await;
 
     replace_pod(&cluster, "no_such_variable=1").await;
     cluster.execute(0, Command::Boot).await;
-    instance.wait_for_state("failed start", |state| {
-        matches!(&state.mysqld, MysqldState::Gated { last_exit: Some(exit) } if exit.failed_starts == 1)
-    }).await;
+    cluster.wait_for_failed_start(0, 1).await;
     cluster.boot(0).await;
     assert_omitted(&["ConfigRolledBack", "SettingsOmitted"], "the last working").await;
 }
@@ -391,7 +384,7 @@ async fn only_the_data_of_an_older_agent_keeps_its_file_locations() {
     let instance = &cluster.instances[0];
     let mut client = instance.client().await.unwrap();
     let create = "CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (1), (2)";
-    client.query_drop(create).await.unwrap();
+    client.run_verbatim(create).await;
     client.ping().await.unwrap();
     let volume = instance.path("volume");
     let outside = volume.join("innodb");
@@ -424,9 +417,7 @@ async fn only_the_data_of_an_older_agent_keeps_its_file_locations() {
     }
 
     fs::write(volume.join("katazuke/last-working.cnf"), &old).unwrap();
-    let VolumeState::Data { on_disk } = cluster.state(0).await.volume else {
-        panic!("no data");
-    };
+    let on_disk = data_of(&cluster.state(0).await);
     let (epoch, kept) = (1, on_disk.binlog);
     cluster.send(0, Command::Discard { epoch, kept }).await;
     let is_empty = |state: &AgentState| state.volume == VolumeState::Empty && state.job.is_none();
@@ -449,11 +440,7 @@ async fn sizes_follow_memory_and_oom_kill_is_named() {
     instance.kill_agent();
     instance.arguments = vec!["--memory-bytes=4294967296".to_owned()];
     instance.start();
-    instance
-        .wait_for_state("data", |state| {
-            matches!(state.volume, wire::VolumeState::Data { .. })
-        })
-        .await;
+    cluster.wait_for_data(0).await;
     cluster.boot(0).await;
     let values = "@@innodb_buffer_pool_size >> 20, @@temptable_max_ram >> 20, \
          @@innodb_redo_log_capacity >> 20";
@@ -488,8 +475,7 @@ async fn sizes_follow_a_lower_cgroup_limit_and_a_difference_is_reported() {
     cluster.instances[0].arguments = vec!["--memory-bytes=4000000000".to_owned()];
     cluster.instances[0].start();
     let instance = &cluster.instances[0];
-    let has_data = |state: &AgentState| matches!(state.volume, wire::VolumeState::Data { .. });
-    instance.wait_for_state("data", has_data).await;
+    cluster.wait_for_data(0).await;
     cluster.boot(0).await;
     let sizes = "@@innodb_buffer_pool_size >> 20, @@temptable_max_ram >> 20";
     assert_eq!(select(instance, sizes).await, "256|64");

@@ -9,8 +9,7 @@ use crate::tier::Cluster;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_minute_of_throttling_is_reported() {
-    let cluster = Cluster::start_empty(1).await;
-    cluster.bootstrap().await;
+    let cluster = Cluster::start_bootstrapped(1).await;
     let instance = &cluster.instances[0];
     let started = Instant::now();
     let mut polls = tokio::time::interval(Duration::from_secs(1));

@@ -4,9 +4,9 @@ use mysql_async::prelude::Queryable;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::{net::TcpStream, task::JoinHandle, time::timeout};
 use tokio_rustls::TlsConnector;
-use wire::{Command, MysqldState};
+use wire::Command;
 
-use crate::tier::{Cluster, WAIT_TIMEOUT};
+use crate::tier::{Cluster, WAIT_TIMEOUT, sql::Sql};
 
 fn packet(sequence: u8, payload: &[u8]) -> Vec<u8> {
     [&payload.len().to_le_bytes()[..3], &[sequence], payload].concat()
@@ -54,7 +54,7 @@ async fn start_busy_replica(cluster: &Cluster) -> JoinHandle<()> {
 async fn fence_spares_the_ack_receiver_and_a_manual_kill_ends_mysqld() {
     let cluster = Cluster::start_writable(3).await;
     cluster.stop(2).await;
-    let mut client = cluster.instances[0].client().await.unwrap();
+    let mut client = cluster.app(0).await;
     let allow = async |peers: &[usize]| {
         cluster.increment_version();
         let command = Command::SemiSync { k: 1 };
@@ -71,18 +71,17 @@ async fn fence_spares_the_ack_receiver_and_a_manual_kill_ends_mysqld() {
 
     // The KILL is harmless if it falls between two TLS records.
     let hang = async {
-        let mut admin = cluster.instances[0].admin_client().await.unwrap();
+        let mut admin = cluster.admin(0).await;
         let newest = "SELECT MAX(processlist_id) FROM performance_schema.threads \
              WHERE processlist_command='Binlog Dump'";
         while client.query_drop("INSERT INTO t0 VALUES ()").await.is_ok() {
             let replica = start_busy_replica(&cluster).await;
-            let id: u64 = admin.query_first(newest).await.unwrap().unwrap();
-            admin.query_drop(format!("KILL {id}")).await.unwrap();
+            let id: u64 = admin.value(newest).await;
+            admin.run(format!("KILL {id}")).await;
             replica.abort();
         }
     };
     timeout(WAIT_TIMEOUT, hang).await.unwrap();
-    let is_stopped = |it: &wire::AgentState| matches!(it.mysqld, MysqldState::Gated { .. });
-    cluster.wait_for_state(0, "the exit", is_stopped).await;
+    cluster.wait_until_gated(0).await;
     assert!(cluster.instances[0].log().contains("ACK receiver"));
 }

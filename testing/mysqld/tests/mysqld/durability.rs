@@ -1,29 +1,20 @@
 //! Durability levels change at run time and persist across restarts (clustering.md, section 3).
 
-use crate::tier::Cluster;
+use crate::tier::{Cluster, sql::Sql, writers::CREATE_TABLE};
 use mysql_async::prelude::Queryable;
 use wire::{Command, DurabilityLevel, MysqldState, RelayLogDurability};
 
 /// Returns the number of relay log fsyncs since mysqld started.
 async fn relay_log_fsync_count(cluster: &Cluster, ordinal: usize) -> u64 {
     let mut client = cluster.instances[ordinal].auditor_client().await.unwrap();
-    let count: Option<u64> = client
-        .query_first(
-            "SELECT CAST(SUM(count_misc) AS UNSIGNED) FROM performance_schema.file_summary_by_event_name \
-             WHERE event_name='wait/io/file/sql/relaylog'",
-        )
-        .await
-        .unwrap();
-    count.unwrap()
+    let query = "SELECT CAST(SUM(count_misc) AS UNSIGNED) FROM performance_schema.file_summary_by_event_name \
+             WHERE event_name='wait/io/file/sql/relaylog'";
+    client.value(query).await
 }
 
 async fn sync_relay_log(cluster: &Cluster, ordinal: usize) -> u32 {
-    let mut client = cluster.instances[ordinal].client().await.unwrap();
-    let value: Option<u32> = client
-        .query_first("SELECT @@global.sync_relay_log")
-        .await
-        .unwrap();
-    value.unwrap()
+    let mut client = cluster.app(ordinal).await;
+    client.value("SELECT @@global.sync_relay_log").await
 }
 
 /// A primary and a replica whose application can count files and read variables.
@@ -34,16 +25,10 @@ async fn primary_with_readable_replica() -> Cluster {
 }
 
 async fn insert_rows(cluster: &Cluster, rows: std::ops::Range<u32>) {
-    let mut writer = cluster.instances[0].client().await.unwrap();
-    writer
-        .query_drop("CREATE TABLE IF NOT EXISTS w (id BIGINT PRIMARY KEY)")
-        .await
-        .unwrap();
+    let mut writer = cluster.app(0).await;
+    writer.run(CREATE_TABLE).await;
     for id in rows {
-        writer
-            .query_drop(format!("INSERT INTO w VALUES ({id})"))
-            .await
-            .unwrap();
+        writer.run(format!("INSERT INTO w VALUES ({id})")).await;
     }
 }
 
@@ -52,6 +37,11 @@ fn relay_log(state: &wire::AgentState) -> RelayLogDurability {
         MysqldState::Running { server } => server.relay_log,
         MysqldState::Gated { .. } | MysqldState::Starting => panic!("does not run"),
     }
+}
+
+async fn wait_until_fsynced(cluster: &Cluster) {
+    let is_fsynced = |it: &wire::AgentState| relay_log(it) == RelayLogDurability::Fsynced;
+    cluster.wait_for_state(1, "all fsynced", is_fsynced).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -78,11 +68,7 @@ async fn fsynced_level_applies_immediately_and_survives_restart() {
         lazily < 20 && eagerly >= 20,
         "20 transactions: {lazily} fsyncs before, {eagerly} after"
     );
-    cluster
-        .wait_for_state(1, "all fsynced", |state| {
-            relay_log(state) == RelayLogDurability::Fsynced
-        })
-        .await;
+    wait_until_fsynced(&cluster).await;
 
     // mysqld starts with the persisted durability level, regardless of the command's.
     cluster.execute(1, Command::Kill).await;
@@ -101,11 +87,9 @@ async fn relay_log_is_not_fsynced_until_backlog_is_applied() {
     let mut cluster = primary_with_readable_replica().await;
     insert_rows(&cluster, 0..1).await;
     let executed = cluster.server(0).await.executed;
-    cluster
-        .wait_for_server(1, "the table", |server| server.executed.contains(&executed))
-        .await;
-    let mut reader = cluster.instances[1].client().await.unwrap();
-    reader.query_drop("LOCK TABLES w READ").await.unwrap();
+    cluster.wait_for_executed(1, &executed).await;
+    let mut reader = cluster.app(1).await;
+    reader.run("LOCK TABLES w READ").await;
     insert_rows(&cluster, 1..5).await;
     cluster.instances[1].acknowledge = DurabilityLevel::Fsynced;
     cluster.increment_version();
@@ -116,12 +100,8 @@ async fn relay_log_is_not_fsynced_until_backlog_is_applied() {
         relay_log(&cluster.execute(1, Command::Peers).await),
         RelayLogDurability::Settling
     );
-    reader.query_drop("UNLOCK TABLES").await.unwrap();
-    cluster
-        .wait_for_state(1, "all fsynced", |state| {
-            relay_log(state) == RelayLogDurability::Fsynced
-        })
-        .await;
+    reader.run("UNLOCK TABLES").await;
+    wait_until_fsynced(&cluster).await;
 
     cluster.instances[1].acknowledge = DurabilityLevel::Received;
     cluster.increment_version();
@@ -136,13 +116,9 @@ async fn disabling_semi_sync_marks_epoch_not_strict() {
     insert_rows(&cluster, 0..1).await;
     assert_eq!(cluster.state(0).await.not_strict, Vec::<u64>::new());
     cluster.execute(1, Command::Kill).await;
-    let mut writer = cluster.instances[0].client().await.unwrap();
+    let mut writer = cluster.app(0).await;
     let waits = tokio::spawn(async move { writer.query_drop("INSERT INTO w VALUES (7)").await });
-    cluster
-        .wait_for_server(0, "a commit that waits", |server| {
-            server.semi_sync.waiting > 0
-        })
-        .await;
+    cluster.wait_for_blocked_commit(0).await;
     cluster.increment_version();
     let alone = cluster.execute(0, Command::SemiSync { k: 0 }).await;
     waits.await.unwrap().unwrap();
@@ -168,16 +144,12 @@ async fn read_only_primary_serves_reads_and_rejects_writes() {
     cluster.execute(1, Command::Kill).await;
     cluster.execute(0, Command::Kill).await;
     cluster.execute(0, Command::Resume).await;
-    cluster
-        .wait_for_state(0, "mysqld answering", |state| {
-            matches!(state.mysqld, MysqldState::Running { .. })
-        })
-        .await;
+    cluster.wait_until_running(0).await;
     assert!(cluster.instances[0].client().await.is_err(), "it is closed");
     cluster.execute(0, Command::OpenReads).await;
-    let mut client = cluster.instances[0].client().await.unwrap();
-    let rows: Option<u32> = client.query_first("SELECT COUNT(*) FROM w").await.unwrap();
-    assert_eq!(rows, Some(3));
+    let mut client = cluster.app(0).await;
+    let rows: u32 = client.value("SELECT COUNT(*) FROM w").await;
+    assert_eq!(rows, 3);
     let refused = client.query_drop("INSERT INTO w VALUES (9)").await;
     assert!(refused.is_err(), "it is read-only");
     cluster.execute(0, Command::CloseReads).await;

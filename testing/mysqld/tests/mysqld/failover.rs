@@ -1,15 +1,15 @@
 //! Acknowledged writes survive when the primary crashes, hangs or is disconnected.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use crate::tier::{
-    Cluster, WAIT_TIMEOUT, received_gtids,
-    writers::{assert_rows_present, start_writers, wait_for_writes},
-};
+use crate::tier::commands::assert_refused_as;
+use crate::tier::state::{data_of, exit_of, server_of};
+use crate::tier::writers::{assert_rows_present, start_writers, wait_for_writes};
+use crate::tier::{Cluster, WAIT_TIMEOUT, received_gtids, sql::Sql, wait::retry};
 use gtid::GtidSet;
 use mysql_async::prelude::Queryable;
 use nix::sys::signal::Signal;
-use wire::{Command, CommandOutcome, MysqldState, ReceiverState, RejectionReason, VolumeState};
+use wire::{Command, MysqldState, ReceiverState, RejectionReason, VolumeState};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failover_under_load_loses_no_acknowledged_write() {
@@ -18,11 +18,7 @@ async fn failover_under_load_loses_no_acknowledged_write() {
     wait_for_writes(&writers, 200).await;
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
     let killed = Instant::now();
-    cluster
-        .wait_for_state(0, "exit", |state| {
-            matches!(state.mysqld, MysqldState::Gated { .. })
-        })
-        .await;
+    cluster.wait_until_gated(0).await;
     eprintln!("exit seen after {:?}", killed.elapsed());
     cluster.increment_epoch();
 
@@ -30,10 +26,7 @@ async fn failover_under_load_loses_no_acknowledged_write() {
     let mut r = Vec::new();
     for ordinal in [1, 2] {
         let state = cluster.execute(ordinal, Command::Fence).await;
-        let MysqldState::Running { server } = state.mysqld else {
-            panic!("{ordinal} does not run")
-        };
-        r.push(received_gtids(&server));
+        r.push(received_gtids(&server_of(&state)));
     }
     let (new, other) = if r[0].contains(&r[1]) { (1, 2) } else { (2, 1) };
     let promoting = cluster.promote(new, 1).await;
@@ -45,12 +38,9 @@ async fn failover_under_load_loses_no_acknowledged_write() {
     );
 
     let acknowledged = writers.finish().await;
-    let mut client = cluster.instances[new].client().await.unwrap();
+    let mut client = cluster.app(new).await;
     assert_rows_present(&acknowledged, &mut client).await;
-    client
-        .query_drop("INSERT INTO w VALUES (1000000)")
-        .await
-        .unwrap();
+    client.run("INSERT INTO w VALUES (1000000)").await;
     assert_eq!(cluster.server(new).await.semi_sync.no_tx, 0);
 }
 
@@ -59,17 +49,12 @@ async fn former_primary_reports_errant_transactions_and_rejoins_by_clone() {
     let mut cluster = Cluster::start_writable(2).await;
     let deposed = cluster.uuid(0).await;
     // No replica can acknowledge this commit.
-    let mut client = cluster.instances[0].client().await.unwrap();
-    client
-        .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
-        .await
-        .unwrap();
+    let mut client = cluster.app(0).await;
+    client.run("CREATE TABLE w (id BIGINT PRIMARY KEY)").await;
     cluster.increment_epoch();
     cluster.execute(1, Command::Fence).await;
     let waiting = tokio::spawn(async move { client.query_drop("INSERT INTO w VALUES (7)").await });
-    cluster
-        .wait_for_server(0, "a waiter", |server| server.semi_sync.waiting > 0)
-        .await;
+    cluster.wait_for_blocked_commit(0).await;
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
     cluster.promote(1, 0).await;
     cluster.enable_writes(1, 0).await;
@@ -79,51 +64,22 @@ async fn former_primary_reports_errant_transactions_and_rejoins_by_clone() {
     );
 
     let kept = cluster.server(1).await.executed;
-    let state = cluster
-        .wait_for_state(0, "gate", |state| {
-            matches!(state.mysqld, MysqldState::Gated { .. })
-        })
-        .await;
-    let VolumeState::Data { on_disk } = state.volume else {
-        panic!("{:?}", state.volume)
-    };
+    let state = cluster.wait_until_gated(0).await;
+    let on_disk = data_of(&state);
     let tail = on_disk.binlog.subtract(&kept);
     assert_eq!(tail.count(), 1, "the waiter's transaction: {tail}");
     let last = on_disk.last_binlogs.last().unwrap();
     assert!(last.in_use && !last.stopped && !last.unparsable, "{last:?}");
     cluster.execute(0, Command::FenceSelf).await;
     let resumed = cluster.send(0, Command::Resume).await.outcome;
-    assert!(
-        matches!(
-            resumed,
-            CommandOutcome::Refused {
-                refusal: RejectionReason::WrongState,
-                ..
-            }
-        ),
-        "{resumed:?}"
-    );
+    assert_refused_as(&resumed, RejectionReason::WrongState);
 
     // The fence outlives the agent.
-    cluster.instances[0].kill_agent();
-    cluster.instances[0].start();
-    let state = cluster
-        .wait_for_state(0, "data", |state| {
-            matches!(state.volume, VolumeState::Data { .. })
-        })
-        .await;
+    cluster.instances[0].restart_agent();
+    let state = cluster.wait_for_data(0).await;
     assert!(state.self_fenced.is_some());
     let resumed = cluster.send(0, Command::Resume).await.outcome;
-    assert!(
-        matches!(
-            resumed,
-            CommandOutcome::Refused {
-                refusal: RejectionReason::WrongState,
-                ..
-            }
-        ),
-        "{resumed:?}"
-    );
+    assert_refused_as(&resumed, RejectionReason::WrongState);
 
     rejoin_by_clone(&cluster, &state.incarnation, &kept, &tail).await;
     assert_ne!(cluster.uuid(0).await, deposed);
@@ -153,11 +109,7 @@ async fn rejoin_by_clone(cluster: &Cluster, incarnation: &str, kept: &GtidSet, t
     );
     assert_eq!(state.archives[0].kept, *kept);
     let cloning = Instant::now();
-    let donor = cluster.endpoint(1).await;
-    assert_eq!(
-        cluster.send(0, Command::Clone { donor }).await.outcome,
-        CommandOutcome::Started
-    );
+    cluster.start_clone(0, 1).await;
     cluster.join(0, 1).await;
     eprintln!("cloned and attached in {:?}", cloning.elapsed());
     assert!(kept.contains(&cluster.server(0).await.executed));
@@ -171,16 +123,7 @@ async fn self_fenced_primary_resumes_at_later_version_of_same_epoch() {
     cluster.increment_version();
     cluster.execute(0, Command::FenceSelf).await;
     let resumed = cluster.send(0, Command::Resume).await.outcome;
-    assert!(
-        matches!(
-            resumed,
-            CommandOutcome::Refused {
-                refusal: RejectionReason::WrongState,
-                ..
-            }
-        ),
-        "{resumed:?}"
-    );
+    assert_refused_as(&resumed, RejectionReason::WrongState);
     cluster.increment_version();
     cluster.execute(0, Command::Resume).await;
     cluster.wait_for_server(0, "an answer", |_| true).await;
@@ -196,30 +139,16 @@ async fn rejects_stale_command_even_after_restart() {
     cluster.increment_version();
     cluster.increment_version();
     cluster.initialize().await;
-    let stale = |outcome: &CommandOutcome| {
-        matches!(
-            outcome,
-            CommandOutcome::Refused {
-                refusal: RejectionReason::Stale,
-                ..
-            }
-        )
-    };
     let uuid = Some(cluster.uuid(0).await);
     let reply = cluster
         .send_with_preconditions(0, uuid, old, Command::Boot)
         .await;
-    assert!(stale(&reply.outcome), "{:?}", reply.outcome);
-    cluster.instances[0].kill_agent();
-    cluster.instances[0].start();
-    cluster
-        .wait_for_state(0, "data", |state| {
-            matches!(state.volume, VolumeState::Data { .. })
-        })
-        .await;
+    assert_refused_as(&reply.outcome, RejectionReason::Stale);
+    cluster.instances[0].restart_agent();
+    cluster.wait_for_data(0).await;
     for act in [Command::Boot, Command::Peers, Command::FenceSelf] {
         let reply = cluster.send_with_preconditions(0, uuid, old, act).await;
-        assert!(stale(&reply.outcome), "{:?}", reply.outcome);
+        assert_refused_as(&reply.outcome, RejectionReason::Stale);
         assert_eq!(reply.state.highest_revision, cluster.record_version());
         assert_eq!(
             reply.state.self_fenced, None,
@@ -230,10 +159,7 @@ async fn rejects_stale_command_even_after_restart() {
     let reply = cluster
         .send_with_preconditions(0, Some(stranger), cluster.record_version(), Command::Boot)
         .await;
-    let CommandOutcome::Refused { refusal, .. } = reply.outcome else {
-        panic!("{:?}", reply.outcome)
-    };
-    assert_eq!(refusal, RejectionReason::NotMe);
+    assert_refused_as(&reply.outcome, RejectionReason::NotMe);
     assert!(matches!(reply.state.mysqld, MysqldState::Gated { .. }));
     assert_only_operator_can_send_commands(&cluster, uuid).await;
 }
@@ -258,33 +184,17 @@ async fn assert_only_operator_can_send_commands(cluster: &Cluster, uuid: Option<
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_orphaned_mysqld_keeps_the_volume_locked() {
-    let mut cluster = Cluster::start_empty(1).await;
-    cluster.bootstrap().await;
+    let mut cluster = Cluster::start_bootstrapped(1).await;
     let orphan = cluster.instances[0].mysqld_pid();
-    cluster.instances[0].kill_agent();
-    cluster.instances[0].start();
+    cluster.instances[0].restart_agent();
     let state = cluster.wait_for_state(0, "answer", |_| true).await;
     assert_eq!(state.volume, VolumeState::Locked);
     let reply = cluster
         .send_with_preconditions(0, None, cluster.record_version(), Command::Boot)
         .await;
-    assert!(
-        matches!(
-            reply.outcome,
-            CommandOutcome::Refused {
-                refusal: RejectionReason::WrongState,
-                ..
-            }
-        ),
-        "{:?}",
-        reply.outcome
-    );
+    assert_refused_as(&reply.outcome, RejectionReason::WrongState);
     nix::sys::signal::kill(orphan, Signal::SIGKILL).unwrap();
-    let state = cluster
-        .wait_for_state(0, "volume", |state| {
-            matches!(state.volume, VolumeState::Data { .. })
-        })
-        .await;
+    let state = cluster.wait_for_data(0).await;
     assert!(
         matches!(state.mysqld, MysqldState::Gated { .. }),
         "boots only on order"
@@ -297,17 +207,16 @@ async fn hung_primary_is_detected_and_fenced() {
     let silent = |frame: &wire::WatchFrame| frame.source_silent_milliseconds.unwrap_or_default();
     assert!(silent(&cluster.instances[1].frame().await.unwrap()) < 1500);
     cluster.instances[0].signal_mysqld(Signal::SIGSTOP);
-    let deadline = Instant::now() + WAIT_TIMEOUT;
-    loop {
+    retry(async || {
         let primary = cluster.instances[0].frame().await.unwrap();
         let acker = cluster.instances[1].frame().await.unwrap();
         // After replica_net_timeout, the receiver thread keeps reconnecting.
-        if primary.unanswered_milliseconds > 2000 && silent(&acker) > 7000 {
-            break;
-        }
-        assert!(Instant::now() < deadline, "{primary:?} {acker:?}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        let is_detected = primary.unanswered_milliseconds > 2000 && silent(&acker) > 7000;
+        is_detected
+            .then_some(())
+            .ok_or(format!("{primary:?} {acker:?}"))
+    })
+    .await;
     let state = cluster.state(0).await;
     assert!(
         matches!(state.mysqld, MysqldState::Running { .. }),
@@ -317,21 +226,12 @@ async fn hung_primary_is_detected_and_fenced() {
     let begun = Instant::now();
     let state = cluster.execute(1, Command::Fence).await;
     eprintln!("fence of a knocking receiver took {:?}", begun.elapsed());
-    let MysqldState::Running { server } = state.mysqld else {
-        panic!("killed by its fence")
-    };
-    let replication = server.replication.unwrap();
+    let replication = server_of(&state).replication.unwrap();
     assert!(replication.receiver == ReceiverState::No && !replication.semi_sync_enabled);
     let begun = Instant::now();
     let state = cluster.execute(0, Command::FenceSelf).await;
     eprintln!("the fence of a frozen server took {:?}", begun.elapsed());
-    let MysqldState::Gated {
-        last_exit: Some(exit),
-    } = state.mysqld
-    else {
-        panic!("{:?}", state.mysqld)
-    };
-    assert_eq!(exit.signal, Some(9));
+    assert_eq!(exit_of(&state).signal, Some(9));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -342,18 +242,9 @@ async fn enabling_acks_unblocks_already_received_commits() {
     // The replica receives the waiting commit without acknowledging it.
     cluster.start_replication(1, 0).await;
     cluster
-        .wait_for_server(1, "the waiter's transaction", |server| {
-            received_gtids(server).contains(&primary.last_binlog_gtids)
-        })
+        .wait_for_received(1, &primary.last_binlog_gtids)
         .await;
-    cluster
-        .execute(
-            1,
-            Command::Admit {
-                source: cluster.uuid(0).await,
-            },
-        )
-        .await;
+    cluster.admit(1, 0).await;
     let answered = tokio::time::timeout(WAIT_TIMEOUT, waiting).await;
     answered.expect("the client is answered").unwrap().unwrap();
     assert_eq!(cluster.server(0).await.semi_sync.no_tx, 0);
@@ -369,20 +260,13 @@ async fn interrupted_shutdown_marks_epoch_not_strict() {
     let told = tokio::time::timeout(WAIT_TIMEOUT, waiting).await;
     told.expect("the client is answered").unwrap().unwrap();
     let state = cluster.kill_mysqld(0).await;
-    let MysqldState::Gated {
-        last_exit: Some(exit),
-    } = state.mysqld
-    else {
-        panic!("{:?}", state.mysqld)
-    };
+    let exit = exit_of(&state);
     assert_eq!(
         exit.signal,
         Some(9),
         "the shutdown ended before it was killed"
     );
-    let VolumeState::Data { on_disk } = state.volume else {
-        panic!("{:?}", state.volume)
-    };
+    let on_disk = data_of(&state);
     assert!(!on_disk.last_binlogs.last().unwrap().stopped);
     assert_eq!(state.not_strict, vec![1]);
 }
@@ -390,12 +274,7 @@ async fn interrupted_shutdown_marks_epoch_not_strict() {
 /// Clients that give up and try again leave their sessions waiting in the server.
 #[tokio::test(flavor = "multi_thread")]
 async fn client_connection_exhaustion_does_not_block_acker() {
-    let cluster = Cluster::start_writable(2).await;
-    let mut client = cluster.instances[0].client().await.unwrap();
-    client
-        .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
-        .await
-        .unwrap();
+    let (cluster, _client) = Cluster::start_with_table(2).await;
     cluster.execute(1, Command::Fence).await;
     cluster.increment_version();
     let mut waiting = tokio::task::JoinSet::new();
@@ -411,22 +290,8 @@ async fn client_connection_exhaustion_does_not_block_acker() {
     };
     assert_eq!(refused.code, 1203, "{refused}");
     cluster.start_replication(1, 0).await;
-    cluster
-        .wait_for_server(1, "attached", |server| {
-            server
-                .replication
-                .as_ref()
-                .is_some_and(|replication| replication.receiver == ReceiverState::Yes)
-        })
-        .await;
-    cluster
-        .execute(
-            1,
-            Command::Admit {
-                source: cluster.uuid(0).await,
-            },
-        )
-        .await;
+    cluster.wait_for_receiver(1).await;
+    cluster.admit(1, 0).await;
     let answered = tokio::time::timeout(WAIT_TIMEOUT, waiting.join_all()).await;
     for told in answered.expect("all are answered") {
         told.unwrap();
@@ -441,11 +306,8 @@ async fn hung_acker_does_not_leak_agent_connections() {
     // connection.
     const BACKGROUND_CHECKS: u64 = 6;
     const MAX_AGENT_CONNECTIONS: u64 = 4 + BACKGROUND_CHECKS;
-    let cluster = Cluster::start_writable(2).await;
-    let mut client = cluster.instances[0].client().await.unwrap();
-    let create = "CREATE TABLE w (id BIGINT PRIMARY KEY)";
-    client.query_drop(create).await.unwrap();
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
+    let (cluster, mut client) = Cluster::start_with_table(2).await;
+    let mut admin = cluster.admin(0).await;
     cluster.instances[1].signal_mysqld(Signal::SIGSTOP);
     let waiting = tokio::spawn(async move { client.query_drop("INSERT INTO w VALUES (1)").await });
     cluster
@@ -453,7 +315,7 @@ async fn hung_acker_does_not_leak_agent_connections() {
         .await;
     let ours = "SELECT COUNT(*) FROM performance_schema.threads \
          WHERE processlist_user = 'katazuke_agent'";
-    let ours: u64 = admin.query_first(ours).await.unwrap().unwrap();
+    let ours: u64 = admin.value(ours).await;
     assert!(ours <= MAX_AGENT_CONNECTIONS, "{ours} connections");
     assert!(!waiting.is_finished());
     cluster.instances[1].signal_mysqld(Signal::SIGCONT);

@@ -4,44 +4,16 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::tier::{Cluster, received_gtids};
+use crate::tier::state::{is_locked_out, server_of};
+use crate::tier::{Cluster, received_gtids, sql::Sql};
 use mysql_async::prelude::Queryable;
 use nix::sys::signal::Signal;
 use tokio::{io::AsyncReadExt, net::TcpStream, time::timeout};
-use wire::{
-    AgentState, Command, CommandOutcome, MysqldState, ReceiverState, ServerState, VolumeState,
-};
-
-fn running_server(state: AgentState) -> ServerState {
-    match state.mysqld {
-        MysqldState::Running { server } => *server,
-        other @ (MysqldState::Gated { .. } | MysqldState::Starting) => {
-            panic!("does not run: {other:?}")
-        }
-    }
-}
-
-/// Whether the receiver was rejected because its account is locked.
-pub(crate) fn is_locked_out(server: &ServerState) -> bool {
-    server.replication.as_ref().is_some_and(|r| {
-        let error = r.receiver_error.as_deref().unwrap_or_default();
-        r.receiver == ReceiverState::Connecting && error.contains("locked")
-    })
-}
-
-fn is_receiver_connected(server: &ServerState) -> bool {
-    let receiver = server.replication.as_ref().map(|r| r.receiver);
-    receiver == Some(ReceiverState::Yes)
-}
+use wire::{Command, ReceiverState, ServerState};
 
 /// Three instances, the last of which was locked out by the first.
 async fn cluster_with_locked_out_replica() -> Cluster {
-    let cluster = Cluster::start_writable(3).await;
-    let mut client = cluster.instances[0].client().await.unwrap();
-    client
-        .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
-        .await
-        .unwrap();
+    let (cluster, _client) = Cluster::start_with_table(3).await;
     let open = cluster.server(0).await.unlocked_peers;
     assert_eq!(open, Some(cluster.peer_names(&[1, 2])));
     // A connection that has received the handshake but has not authenticated.
@@ -53,7 +25,7 @@ async fn cluster_with_locked_out_replica() -> Cluster {
     let state = cluster
         .execute_with_peers(0, &[1], Command::SemiSync { k: 1 })
         .await;
-    let server = running_server(state);
+    let server = server_of(&state);
     assert_eq!(
         server.as_of,
         cluster.record_version(),
@@ -66,9 +38,7 @@ async fn cluster_with_locked_out_replica() -> Cluster {
         .await
         .expect("the pending login is disconnected")
         .unwrap();
-    let replica = cluster
-        .wait_for_server(2, "locked out", is_locked_out)
-        .await;
+    let replica = cluster.wait_until_locked_out(2).await;
     let replication = replica.replication.unwrap();
     assert!(replication.semi_sync_enabled, "it would acknowledge still");
     cluster
@@ -102,25 +72,17 @@ async fn locking_out_replica_does_not_disrupt_client_logins() {
 #[tokio::test(flavor = "multi_thread")]
 async fn locked_out_replica_cannot_acknowledge() {
     let cluster = cluster_with_locked_out_replica().await;
-    let mut client = cluster.instances[0].client().await.unwrap();
-    client.query_drop("INSERT INTO w VALUES (1)").await.unwrap();
-    let at_end = running_server(cluster.execute_with_peers(0, &[1], Command::Peers).await).executed;
-    cluster
-        .wait_for_server(1, "the row", |server| {
-            received_gtids(server).contains(&at_end)
-        })
-        .await;
+    let mut client = cluster.app(0).await;
+    client.run("INSERT INTO w VALUES (1)").await;
+    let at_end = server_of(&cluster.execute_with_peers(0, &[1], Command::Peers).await).executed;
+    cluster.wait_for_received(1, &at_end).await;
     assert!(!received_gtids(&cluster.server(2).await).contains(&at_end));
     // Without the other replica, commits block while the locked-out one retries.
     cluster.execute(1, Command::Fence).await;
     let waits = tokio::spawn(async move { client.query_drop("INSERT INTO w VALUES (2)").await });
-    let stuck = cluster
-        .wait_for_server(0, "a commit that waits", |s| s.semi_sync.waiting > 0)
-        .await;
+    let stuck = cluster.wait_for_blocked_commit(0).await;
     assert!(stuck.binlog_end > cluster.server(1).await.replication.unwrap().position);
-    cluster
-        .wait_for_server(2, "locked out", is_locked_out)
-        .await;
+    cluster.wait_until_locked_out(2).await;
     assert!(cluster.server(0).await.semi_sync.waiting > 0);
     cluster.attach(1, 0).await;
     waits.await.unwrap().unwrap();
@@ -131,50 +93,27 @@ async fn locked_out_replica_cannot_acknowledge() {
 async fn source_fence_survives_restart_until_lifted() {
     let cluster = cluster_with_locked_out_replica().await;
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
-    let gated = |state: &AgentState| matches!(state.mysqld, MysqldState::Gated { .. });
-    cluster.wait_for_state(0, "its end", gated).await;
+    cluster.wait_until_gated(0).await;
     cluster.execute_with_peers(0, &[1], Command::Resume).await;
     let server = cluster
         .wait_for_server(0, "the accounts", |server| server.unlocked_peers.is_some())
         .await;
     assert_eq!(server.unlocked_peers, Some(cluster.peer_names(&[1])));
-    cluster
-        .wait_for_server(1, "attached", is_receiver_connected)
-        .await;
-    cluster
-        .wait_for_server(2, "locked out", is_locked_out)
-        .await;
+    cluster.wait_for_receiver(1).await;
+    cluster.wait_until_locked_out(2).await;
     // The account is unlocked only after the replica has disabled acknowledgements.
     cluster.increment_version();
-    let within = {
-        let source = cluster.server(0).await;
-        source.executed.union(&source.last_binlog_gtids)
-    };
-    let source = cluster.endpoint(0).await;
-    cluster
-        .execute(
-            2,
-            Command::Follow {
-                source,
-                within,
-                acknowledge: false,
-            },
-        )
-        .await;
-    let replica = cluster
-        .wait_for_server(2, "locked out", is_locked_out)
-        .await;
+    cluster.follow(2, 0).await;
+    let replica = cluster.wait_until_locked_out(2).await;
     assert!(!replica.replication.unwrap().semi_sync_enabled);
     let state = cluster
         .execute_with_peers(0, &[1, 2], Command::SemiSync { k: 1 })
         .await;
     assert_eq!(
-        running_server(state).unlocked_peers,
+        server_of(&state).unlocked_peers,
         Some(cluster.peer_names(&[1, 2]))
     );
-    let replica = cluster
-        .wait_for_server(2, "attached", is_receiver_connected)
-        .await;
+    let replica = cluster.wait_for_receiver(2).await;
     let replication = replica.replication.unwrap();
     assert!(!replication.semi_sync_enabled && !replication.semi_sync_active);
 }
@@ -193,13 +132,11 @@ async fn drops_account_of_removed_instance() {
     let cluster = cluster_with_locked_out_replica().await;
     cluster.set_desired_instances(2, &[1]).await;
     cluster.execute_with_peers(0, &[1, 2], Command::Peers).await;
-    cluster
-        .wait_for_server(2, "attached: it leaves", is_receiver_connected)
-        .await;
+    cluster.wait_for_receiver(2).await;
     cluster.increment_version();
     let state = cluster.execute_with_peers(0, &[1], Command::Peers).await;
     assert_eq!(
-        running_server(state).unlocked_peers,
+        server_of(&state).unlocked_peers,
         Some(cluster.peer_names(&[1]))
     );
     cluster
@@ -207,9 +144,7 @@ async fn drops_account_of_removed_instance() {
         .await;
     cluster.publish_topology(0, 1, &[1]).await;
     cluster.execute_with_peers(0, &[1, 2], Command::Peers).await;
-    cluster
-        .wait_for_server(2, "attached", is_receiver_connected)
-        .await;
+    cluster.wait_for_receiver(2).await;
 }
 
 /// A replaced instance may keep running on a lost node, with acknowledgements enabled and the same
@@ -221,7 +156,7 @@ async fn old_volume_generation_cannot_replicate() {
     cluster.increment_version();
     let state = cluster.execute(0, Command::SemiSync { k: 1 }).await;
     assert_eq!(
-        running_server(state).unlocked_peers,
+        server_of(&state).unlocked_peers,
         Some(cluster.peer_names(&[1]))
     );
     cluster
@@ -233,13 +168,7 @@ async fn old_volume_generation_cannot_replicate() {
     std::fs::remove_dir_all(instance.path("volume")).unwrap();
     std::fs::create_dir(instance.path("volume")).unwrap();
     instance.start();
-    cluster
-        .wait_for_state(1, "an empty volume", |state| {
-            state.volume == VolumeState::Empty
-        })
-        .await;
-    let donor = cluster.endpoint(0).await;
-    let begun = cluster.send(1, Command::Clone { donor }).await;
-    assert_eq!(begun.outcome, CommandOutcome::Started);
+    cluster.wait_for_empty_volume(1).await;
+    cluster.start_clone(1, 0).await;
     cluster.join(1, 0).await;
 }

@@ -2,8 +2,7 @@
 
 use std::fs::{self, File};
 
-use crate::tier::Cluster;
-use mysql_async::prelude::Queryable;
+use crate::tier::{Cluster, sql::Sql};
 use nix::{sys::stat::Mode, unistd::mkfifo};
 use wire::{AgentState, Command};
 
@@ -38,7 +37,7 @@ async fn reports_age_of_hung_write_without_blocking() {
     assert!(seconds >= 4.0, "{seconds}");
     cluster.execute(0, Command::Peers).await;
     let mut client = instance.client().await.unwrap();
-    client.query_drop("CREATE TABLE t (id INT)").await.unwrap();
+    client.run("CREATE TABLE t (id INT)").await;
 
     // The write fails on a FIFO, so there is no measurement.
     let reader = File::open(&written).unwrap();

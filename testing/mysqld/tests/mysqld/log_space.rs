@@ -2,29 +2,25 @@
 
 use gtid::GtidSet;
 use mysql_async::prelude::Queryable;
-use wire::{AgentState, Command, VolumeState};
+use wire::{AgentState, Command};
 
-use crate::no_op_transactions::{run_as_admin, wait_until_applied};
-use crate::tier::{Cluster, WAIT_TIMEOUT, instance::Instance};
+use crate::tier::sql::{Sql, run_as_admin};
+use crate::tier::wait::{wait_for_warning, wait_until_applied};
+use crate::tier::{Cluster, WAIT_TIMEOUT, backup::start_agent, state::data_of};
 
 const VOLUME_MIB: u64 = 400;
 
 pub(crate) async fn start_on_small_volumes(replicas: &[usize], setting: &str) -> Cluster {
     let mut cluster = Cluster::start_empty(0).await;
     for ordinal in 0..=replicas.len() {
-        let mut instance = Instance::new(cluster.directory.path(), cluster.ca(), ordinal);
+        let instance = cluster.add_instance();
         instance.volume_bytes = Some(VOLUME_MIB << 20);
         instance.append_to_my_cnf(setting);
-        instance.start();
-        instance
-            .wait_for_state("empty volume", |state| state.volume == VolumeState::Empty)
-            .await;
-        cluster.instances.push(instance);
+        start_agent(&mut cluster, ordinal).await;
     }
     cluster.bootstrap().await;
     for &replica in replicas {
-        let donor = cluster.endpoint(0).await;
-        cluster.send(replica, Command::Clone { donor }).await;
+        cluster.start_clone(replica, 0).await;
         cluster.join(replica, 0).await;
     }
     let k = u32::from(!replicas.is_empty());
@@ -39,7 +35,7 @@ pub(crate) async fn start_on_small_volumes(replicas: &[usize], setting: &str) ->
 
 /// Each update logs two row images. The rate is limited in proportion to the volume.
 async fn write_binlogs(cluster: &Cluster, primary: usize, mebibytes: u64) {
-    let mut admin = cluster.instances[primary].admin_client().await.unwrap();
+    let mut admin = cluster.admin(primary).await;
     let mut pace = tokio::time::interval(std::time::Duration::from_millis(25));
     pace.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     for _ in 0..mebibytes {
@@ -53,19 +49,8 @@ async fn write_binlogs(cluster: &Cluster, primary: usize, mebibytes: u64) {
 }
 
 async fn purged_gtids(cluster: &Cluster, ordinal: usize) -> GtidSet {
-    let mut admin = cluster.instances[ordinal].admin_client().await.unwrap();
-    let purged: Option<String> = admin.query_first("SELECT @@gtid_purged").await.unwrap();
-    purged.unwrap().parse().unwrap()
-}
-
-async fn wait_for_warning(cluster: &Cluster, ordinal: usize, reason: &str) {
-    let has_warning = |state: &AgentState| {
-        state
-            .warnings
-            .iter()
-            .any(|warning| warning.reason == reason)
-    };
-    cluster.wait_for_state(ordinal, reason, has_warning).await;
+    let purged: String = cluster.value(ordinal, "SELECT @@gtid_purged").await;
+    purged.parse().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -86,9 +71,7 @@ async fn five_volumes_of_binlogs_stop_neither_writes_nor_failover() {
         wait_until_applied(&cluster, 1, 0).await;
     }
     let written = cluster.query_server(0).await.executed;
-    let VolumeState::Data { on_disk } = cluster.kill_mysqld(0).await.volume else {
-        panic!("the volume has no data")
-    };
+    let on_disk = data_of(&cluster.kill_mysqld(0).await);
     assert_eq!(on_disk.binlog, written);
     cluster.increment_epoch();
     cluster.promote(1, 1).await;
@@ -97,9 +80,9 @@ async fn five_volumes_of_binlogs_stop_neither_writes_nor_failover() {
     cluster.enable_writes(1, 1).await;
     write_binlogs(&cluster, 1, 1).await;
     wait_until_applied(&cluster, 2, 1).await;
-    let mut admin = cluster.instances[2].admin_client().await.unwrap();
-    let updates = admin.query_first("SELECT v FROM d.t").await.unwrap();
-    assert_eq!(updates, Some(5 * VOLUME_MIB + backlog + 1));
+    let mut admin = cluster.admin(2).await;
+    let updates: u64 = admin.value("SELECT v FROM d.t").await;
+    assert_eq!(updates, 5 * VOLUME_MIB + backlog + 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,11 +3,10 @@
 use std::{
     io::{Read, Write},
     os::unix::{fs::MetadataExt, net::UnixStream},
-    time::{Duration, Instant},
 };
 
-use crate::tier::{Cluster, WAIT_TIMEOUT};
-use mysql_async::{Conn, prelude::Queryable};
+use crate::tier::{Cluster, sql::Sql, wait::retry};
+use mysql_async::Conn;
 use serde_json::Value;
 use wire::Command;
 
@@ -24,21 +23,15 @@ async fn wait_for_log_lines(
     count: usize,
     wanted: impl Fn(&Value) -> bool,
 ) -> Vec<Value> {
-    let begun = Instant::now();
-    loop {
+    retry(async || {
         let mut lines = log_lines(cluster);
         lines.retain(&wanted);
         if lines.len() >= count {
-            return lines;
+            return Ok(lines);
         }
-        assert!(
-            begun.elapsed() < WAIT_TIMEOUT,
-            "{} of {count}: {}",
-            lines.len(),
-            cluster.instances[0].log_tail()
-        );
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        Err(format!("{} of {count} log lines", lines.len()))
+    })
+    .await
 }
 
 fn is_slow_query(line: &Value, part: &str) -> bool {
@@ -55,7 +48,7 @@ async fn cluster_with_slow_log() -> (Cluster, Conn) {
     cluster.execute(0, Command::SemiSync { k: 0 }).await;
     cluster.execute(0, Command::Open { k: 0 }).await;
     cluster.execute(0, Command::EnsureApp).await;
-    let hand = cluster.instances[0].admin_client().await.unwrap();
+    let hand = cluster.admin(0).await;
     (cluster, hand)
 }
 
@@ -63,8 +56,8 @@ async fn cluster_with_slow_log() -> (Cluster, Conn) {
 async fn forwards_slow_query_and_reclaims_disk_space() {
     let (cluster, mut hand) = cluster_with_slow_log().await;
     let statement = "SELECT SLEEP(0.6), 'a\n\\'b'";
-    hand.query_drop("USE shop").await.unwrap();
-    hand.query_drop(statement).await.unwrap();
+    hand.run("USE shop").await;
+    hand.run(statement).await;
     let line = wait_for_log_lines(&cluster, 1, |line| is_slow_query(line, "SLEEP(0.6)"))
         .await
         .remove(0);
@@ -90,7 +83,7 @@ async fn forwards_slow_query_and_reclaims_disk_space() {
         "CREATE USER made IDENTIFIED BY 'not-for-the-log'",
         "SET PASSWORD FOR made = 'nor-this'",
     ] {
-        hand.query_drop(statement).await.unwrap();
+        hand.run(statement).await;
     }
     let made = wait_for_log_lines(&cluster, 2, |line| is_slow_query(line, "<secret>")).await;
     assert_eq!(made.len(), 2, "{made:?}");
@@ -111,21 +104,14 @@ async fn forwards_slow_query_and_reclaims_disk_space() {
 async fn counts_slow_queries_over_rate_limit() {
     const QUERY_COUNT: u64 = 1000;
     let (cluster, mut hand) = cluster_with_slow_log().await;
-    hand.query_drop("SET SESSION long_query_time=0")
-        .await
-        .unwrap();
+    hand.run("SET SESSION long_query_time=0").await;
     for number in 0..QUERY_COUNT {
-        hand.query_drop(format!("SELECT {number} AS counted"))
-            .await
-            .unwrap();
+        hand.run(format!("SELECT {number} AS counted")).await;
     }
-    hand.query_drop("SET SESSION long_query_time=100")
-        .await
-        .unwrap();
+    hand.run("SET SESSION long_query_time=100").await;
     let skipped = |line: &Value| line["target"] == "mysqld.slow" && line["skipped"].is_u64();
     wait_for_log_lines(&cluster, 1, skipped).await;
-    let begun = Instant::now();
-    loop {
+    let (told, left_out) = retry(async || {
         let mut told = 0;
         let mut left_out = 0;
         for line in log_lines(&cluster) {
@@ -134,18 +120,15 @@ async fn counts_slow_queries_over_rate_limit() {
         }
         // SET long_query_time=0 itself is the first of them.
         if told + left_out > QUERY_COUNT {
-            assert!(
-                left_out > 0 && told >= 200,
-                "{told} told, {left_out} left out"
-            );
-            return;
+            return Ok((told, left_out));
         }
-        assert!(
-            begun.elapsed() < WAIT_TIMEOUT,
-            "{told} told, {left_out} left out"
-        );
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        Err(format!("{told} told, {left_out} left out"))
+    })
+    .await;
+    assert!(
+        left_out > 0 && told >= 200,
+        "{told} told, {left_out} left out"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -154,8 +137,8 @@ async fn forwards_slow_queries_after_restart() {
     drop(hand);
     cluster.kill_mysqld(0).await;
     cluster.boot(0).await;
-    let mut hand = cluster.instances[0].admin_client().await.unwrap();
-    hand.query_drop("SELECT SLEEP(0.7)").await.unwrap();
+    let mut hand = cluster.admin(0).await;
+    hand.run("SELECT SLEEP(0.7)").await;
     wait_for_log_lines(&cluster, 1, |line| is_slow_query(line, "SLEEP(0.7)")).await;
 }
 

@@ -2,7 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use crate::tier::{Cluster, WAIT_TIMEOUT, instance::Instance};
+use crate::tier::wait::{retry, wait_until};
+use crate::tier::{Cluster, instance::Instance, sql::Sql};
 use futures::future::join_all;
 use mysql_async::{Conn, prelude::Queryable};
 use nix::sys::signal::Signal;
@@ -68,18 +69,14 @@ fn sample_value(text: &str, sample: &str) -> Option<f64> {
 
 /// Polls, because samples are cached briefly.
 async fn wait_for_sample(instance: &Instance, sample: &str, wanted: f64) -> String {
-    let begun = Instant::now();
-    loop {
+    retry(async || {
         let text = scrape(instance).await;
         if sample_value(&text, sample) == Some(wanted) {
-            return text;
+            return Ok(text);
         }
-        assert!(
-            begun.elapsed() < WAIT_TIMEOUT,
-            "no {sample} {wanted}\n{text}"
-        );
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+        Err(format!("no {sample} {wanted}\n{text}"))
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -89,9 +86,9 @@ async fn exports_metrics_used_by_mysqld_exporter_dashboards() {
         panic!("two instances")
     };
     let mut client = primary.client().await.unwrap();
-    client.query_drop("CREATE TABLE t (id INT)").await.unwrap();
+    client.run("CREATE TABLE t (id INT)").await;
     for _ in 0..7 {
-        client.query_drop("INSERT INTO t VALUES (1)").await.unwrap();
+        client.run("INSERT INTO t VALUES (1)").await;
     }
     let text = scrape(primary).await;
     let missing: Vec<&str> = DASHBOARD_METRICS
@@ -104,19 +101,12 @@ async fn exports_metrics_used_by_mysqld_exporter_dashboards() {
     assert_eq!(of("mysql_global_variables_super_read_only"), Some(0.0));
     let inserts = of(r#"mysql_global_status_commands_total{command="insert"}"#);
     assert!(inserts >= Some(7.0), "{inserts:?}");
-    let most: Option<f64> = client
-        .query_first("SELECT @@max_connections")
-        .await
-        .unwrap();
-    assert_eq!(of("mysql_global_variables_max_connections"), most);
+    let most: f64 = client.value("SELECT @@max_connections").await;
+    assert_eq!(of("mysql_global_variables_max_connections"), Some(most));
     // mysqld reports the expiry of the certificate it presents.
     let expiry = of("katazuke_agent_certificate_expiry_time_seconds");
     assert_eq!(of("mysql_global_status_ssl_server_not_after"), expiry);
-    let version: String = client
-        .query_first("SELECT @@version")
-        .await
-        .unwrap()
-        .unwrap();
+    let version: String = client.value("SELECT @@version").await;
     assert!(text.contains(&format!("version=\"{version}\"")), "{text}");
 
     let text = scrape(replica).await;
@@ -155,26 +145,15 @@ async fn scrape_succeeds_while_commits_block_or_mysqld_hangs() {
 /// Waits until no semi-sync replica is connected. Before that, the agent may open extra connections
 /// to unblock waiting commits.
 pub(crate) async fn wait_until_ackers_disconnect(hand: &mut Conn) {
-    let begun = Instant::now();
-    let statement = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_clients'";
-    loop {
-        let attached: Option<(String, u32)> = hand.query_first(statement).await.unwrap();
-        if attached.unwrap().1 == 0 {
-            return;
-        }
-        assert!(
-            begun.elapsed() < WAIT_TIMEOUT,
-            "the replica is attached still"
-        );
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    let are_gone = async || hand.global_status("Rpl_semi_sync_source_clients").await == 0;
+    wait_until("the semi-sync replicas to disconnect", are_gone).await;
 }
 
 /// Counts unauthenticated connections.
 async fn pending_login_count(hand: &mut Conn) -> u64 {
     let statement = "SELECT COUNT(*) FROM performance_schema.threads \
          WHERE name='thread/sql/one_connection' AND processlist_user IS NULL";
-    hand.query_first(statement).await.unwrap().unwrap()
+    hand.value(statement).await
 }
 
 /// An account statement that waits for an acknowledgement blocks all logins (fact 7).
@@ -190,9 +169,7 @@ async fn concurrent_scrapes_use_one_connection_while_logins_hang() {
     wait_until_ackers_disconnect(&mut hand).await;
     let create = async move { other.query_drop("CREATE USER x").await };
     let waiting = tokio::spawn(create);
-    cluster
-        .wait_for_server(0, "a waiter", |server| server.semi_sync.waiting > 0)
-        .await;
+    cluster.wait_for_blocked_commit(0).await;
     assert_eq!(pending_login_count(&mut hand).await, 0);
     let begun = Instant::now();
     while begun.elapsed() < LOGIN_RETRY_WINDOW {

@@ -2,16 +2,9 @@
 
 use std::time::Duration;
 
-use crate::tier::{Cluster, received_gtids};
-use mysql_async::{Conn, prelude::Queryable};
+use crate::tier::{Cluster, commands::freeze_command, received_gtids, sql::Sql, state::server_of};
 use tokio::time::timeout;
-use wire::{Command, MysqldState, ServerState};
-
-async fn execute_all(session: &mut Conn, statements: &[&str]) {
-    for statement in statements {
-        session.query_drop(*statement).await.unwrap();
-    }
-}
+use wire::{Command, ServerState};
 
 /// Transactions are received immediately and applied after an hour.
 fn has_unapplied_transactions(server: &ServerState) -> bool {
@@ -30,27 +23,29 @@ fn external_source_statement(cluster: &Cluster) -> String {
 /// Turns instance 2 into an external source for the writable primary.
 async fn cluster_with_external_source() -> Cluster {
     let cluster = Cluster::start_writable(3).await;
-    let mut primary = cluster.instances[0].admin_client().await.unwrap();
-    let account = [
+    let mut primary = cluster.admin(0).await;
+    for statement in [
         "CREATE USER repl@'%' IDENTIFIED BY 'repl'",
         "GRANT REPLICATION SLAVE ON *.* TO repl@'%'",
-    ];
-    execute_all(&mut primary, &account).await;
+    ] {
+        primary.run(statement).await;
+    }
     let written = cluster.query_server(0).await.executed;
-    let has_it = |server: &ServerState| server.executed.contains(&written);
-    cluster.wait_for_server(2, "the account", has_it).await;
+    cluster.wait_for_executed(2, &written).await;
     cluster.execute(2, Command::Fence).await;
-    let mut source = cluster.instances[2].admin_client().await.unwrap();
-    let begin = [
+    let mut source = cluster.admin(2).await;
+    for statement in [
         "STOP REPLICA",
         "RESET REPLICA ALL",
         "SET GLOBAL read_only=OFF",
         "SET GLOBAL offline_mode=OFF",
         "CREATE TABLE shop.old (id BIGINT PRIMARY KEY)",
-    ];
-    execute_all(&mut source, &begin).await;
+    ] {
+        source.run(statement).await;
+    }
     let follow = format!("{}, SOURCE_DELAY=3600", external_source_statement(&cluster));
-    execute_all(&mut primary, &[&follow, "START REPLICA"]).await;
+    primary.run(&follow).await;
+    primary.run("START REPLICA").await;
     cluster
         .wait_for_server(0, "what it follows", has_unapplied_transactions)
         .await;
@@ -82,9 +77,9 @@ async fn primary_with_external_source_is_writable_after_restart() {
     };
     cluster.execute(0, promote).await;
     cluster.enable_writes(0, 1).await;
-    let mut client = cluster.instances[0].client().await.unwrap();
+    let mut client = cluster.app(0).await;
     let create = "CREATE TABLE w (id BIGINT PRIMARY KEY)";
-    client.query_drop(create).await.unwrap();
+    client.run(create).await;
 }
 
 /// Otherwise its applier would keep writing transactions that no other instance has.
@@ -92,14 +87,8 @@ async fn primary_with_external_source_is_writable_after_restart() {
 async fn freeze_removes_external_source() {
     let cluster = cluster_with_external_source().await;
     cluster.increment_epoch();
-    let freeze = Command::Freeze {
-        id: "s1".to_owned(),
-        wait_milliseconds: 3000,
-        target: None,
-    };
-    let MysqldState::Running { server } = cluster.execute(0, freeze).await.mysqld else {
-        panic!("frozen, not ended")
-    };
+    let freeze = freeze_command("s1", 3000);
+    let server = server_of(&cluster.execute(0, freeze).await);
     assert!(server.read_only && server.replication.is_none());
 }
 
@@ -113,27 +102,25 @@ async fn former_primary_with_external_source_rejoins_as_replica() {
     cluster.increment_epoch();
     cluster.promote(1, 0).await;
     cluster.enable_writes(1, 0).await;
-    let mut primary = cluster.instances[1].admin_client().await.unwrap();
-    execute_all(
-        &mut primary,
-        &[&external_source_statement(&cluster), "START REPLICA"],
-    )
-    .await;
+    let mut primary = cluster.admin(1).await;
+    primary.run(external_source_statement(&cluster)).await;
+    primary.run("START REPLICA").await;
     let has_it = |server: &ServerState| server.executed.contains(&received);
     cluster.wait_for_server(1, "what is migrated", has_it).await;
     cluster.boot(0).await;
-    let mut former = cluster.instances[0].admin_client().await.unwrap();
+    let mut former = cluster.admin(0).await;
     for table in ["shop.a", "shop.b"] {
         cluster.start_replication(0, 1).await;
         let create = format!("CREATE TABLE {table} (id BIGINT PRIMARY KEY)");
-        execute_all(&mut primary, &[&create]).await;
+        primary.run(&create).await;
         let written = cluster.query_server(1).await.executed;
-        let has_it = |server: &ServerState| server.executed.contains(&written);
-        cluster.wait_for_server(0, table, has_it).await;
+        cluster.wait_for_executed(0, &written).await;
         let named = format!(
             "{}, SOURCE_DELAY=3600 FOR CHANNEL 'old'",
             external_source_statement(&cluster)
         );
-        execute_all(&mut former, &["STOP REPLICA", "RESET REPLICA ALL", &named]).await;
+        former.run("STOP REPLICA").await;
+        former.run("RESET REPLICA ALL").await;
+        former.run(&named).await;
     }
 }

@@ -1,29 +1,10 @@
 //! Transactions that a replica originates without changing data, and MEMORY tables.
 
 use gtid::GtidSet;
-use mysql_async::prelude::Queryable;
-use wire::{Command, CommandOutcome, ServerState, VolumeState};
+use wire::{Command, CommandOutcome};
 
-use crate::tier::Cluster;
-
-pub(crate) async fn run_as_admin(cluster: &Cluster, ordinal: usize, statements: &str) {
-    let mut admin = cluster.instances[ordinal].admin_client().await.unwrap();
-    for statement in statements.split(';') {
-        admin.query_drop(statement).await.expect(statement);
-    }
-}
-
-/// Also asserts that the replica reports no applier error meanwhile.
-pub(crate) async fn wait_until_applied(cluster: &Cluster, replica: usize, primary: usize) {
-    let written = cluster.query_server(primary).await.executed;
-    let has_applied = |server: &ServerState| {
-        assert_eq!(server.replication.as_ref().unwrap().applier_error, None);
-        server.executed.contains(&written)
-    };
-    cluster
-        .wait_for_server(replica, "applied writes", has_applied)
-        .await;
-}
+use crate::tier::sql::{Sql, run_as_admin};
+use crate::tier::{Cluster, commands::assert_refused, state::data_of, wait::wait_until_applied};
 
 async fn commit_empty(cluster: &Cluster, ordinal: usize, gtids: &GtidSet) -> CommandOutcome {
     let gtids = gtids.clone();
@@ -58,9 +39,7 @@ async fn no_ops_are_proven_across_restarts_and_reconciled() {
     );
     run_as_admin(&cluster, 1, &statements).await;
     let no_ops = assert_all_no_ops(&cluster, 1, 5).await;
-    let VolumeState::Data { on_disk } = cluster.kill_mysqld(1).await.volume else {
-        panic!("the volume has no data")
-    };
+    let on_disk = data_of(&cluster.kill_mysqld(1).await);
     assert_eq!(on_disk.no_op_gtids, no_ops);
     cluster.boot(1).await;
     assert_all_no_ops(&cluster, 1, 5).await;
@@ -69,10 +48,7 @@ async fn no_ops_are_proven_across_restarts_and_reconciled() {
     let too_many = format!("{uuid}:1-1001").parse().unwrap();
     for (ordinal, gtids) in [(1, &no_ops), (0, &own), (0, &too_many)] {
         let outcome = commit_empty(&cluster, ordinal, gtids).await;
-        assert!(
-            matches!(outcome, CommandOutcome::Refused { .. }),
-            "{outcome:?}"
-        );
+        assert_refused(&outcome);
     }
     // The commits wait for the only replica, which already has their GTIDs.
     for _ in 0..2 {
@@ -86,22 +62,14 @@ async fn no_ops_are_proven_across_restarts_and_reconciled() {
     let admit = Command::Admit {
         source: source.uuid,
     };
-    cluster
-        .execute(
-            1,
-            Command::Follow {
-                source,
-                within,
-                acknowledge: false,
-            },
-        )
-        .await;
+    let follow = Command::Follow {
+        source,
+        within,
+        acknowledge: false,
+    };
+    cluster.execute(1, follow).await;
     cluster.execute(1, admit).await;
-    cluster
-        .wait_for_server(0, "empty transactions", |server| {
-            server.executed.contains(&no_ops)
-        })
-        .await;
+    cluster.wait_for_executed(0, &no_ops).await;
     assert_eq!(
         commit_empty(&cluster, 0, &no_ops).await,
         CommandOutcome::Done
@@ -130,21 +98,13 @@ async fn memory_table_stops_neither_replication_nor_failover() {
         cluster.boot(replica).await;
         cluster.attach(replica, 0).await;
         cluster.execute(replica, Command::ServeReads).await;
-        let mut app = cluster.instances[replica].client().await.unwrap();
-        assert_eq!(
-            app.query_first("SELECT COUNT(*) FROM m").await.unwrap(),
-            Some(0)
-        );
-        app.query_drop("CREATE TEMPORARY TABLE copy ENGINE=MEMORY SELECT * FROM t")
-            .await
-            .unwrap();
+        let mut app = cluster.app(replica).await;
+        assert_eq!(app.value::<u32>("SELECT COUNT(*) FROM m").await, 0);
+        app.run("CREATE TEMPORARY TABLE copy ENGINE=MEMORY SELECT * FROM t")
+            .await;
         let no_ops = assert_all_no_ops(&cluster, replica, 1).await;
         commit_empty(&cluster, 0, &no_ops).await;
-        cluster
-            .wait_for_server(0, "the empty transaction", |server| {
-                server.executed.contains(&no_ops)
-            })
-            .await;
+        cluster.wait_for_executed(0, &no_ops).await;
     }
     let updates = ["UPDATE shop.m SET v=v+1; UPDATE shop.t SET v=v+1"; 100].join(";");
     run_as_admin(&cluster, 0, &updates).await;
@@ -163,10 +123,7 @@ async fn memory_table_stops_neither_replication_nor_failover() {
     wait_until_applied(&cluster, 2, 1).await;
     for instance in &cluster.instances[1..] {
         let mut admin = instance.admin_client().await.unwrap();
-        assert_eq!(
-            admin.query_first("SELECT v FROM shop.t").await.unwrap(),
-            Some(200)
-        );
+        assert_eq!(admin.value::<u32>("SELECT v FROM shop.t").await, 200);
     }
 
     // A conflict in an InnoDB table still stops the applier.

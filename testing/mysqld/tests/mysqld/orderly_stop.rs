@@ -3,12 +3,12 @@
 use mysql_async::{Conn, prelude::Queryable};
 use nix::sys::signal::Signal;
 use tokio::task::JoinHandle;
-use wire::{AgentState, Command, CommandOutcome, MysqldState, RejectionReason, VolumeState};
+use wire::{AgentState, Command, CommandOutcome, MysqldState, RejectionReason};
 
-use crate::no_op_transactions::run_as_admin;
-use crate::tier::backup::wait_until;
+use crate::tier::sql::{Sql, run_as_admin};
+use crate::tier::state::{data_of, exit_of};
 use crate::tier::writers::{start_writers, wait_for_writes};
-use crate::tier::{Cluster, received_gtids};
+use crate::tier::{Cluster, commands::freeze_command, received_gtids, wait::wait_until};
 
 const LONG_UPDATE: &str = "UPDATE shop.t SET v = SLEEP(600) WHERE id = 1";
 
@@ -26,15 +26,12 @@ async fn start(instances: usize) -> Cluster {
 
 async fn wait_for_replica(cluster: &Cluster) {
     let executed = cluster.query_server(0).await.executed;
-    cluster
-        .wait_for_server(1, "all transactions", |it| it.executed.contains(&executed))
-        .await;
+    cluster.wait_for_executed(1, &executed).await;
 }
 
 async fn count(cluster: &Cluster, ordinal: usize, rows: &str) -> u64 {
-    let mut admin = cluster.instances[ordinal].admin_client().await.unwrap();
     let query = format!("SELECT COUNT(*) FROM {rows}");
-    admin.query_first(query).await.unwrap().unwrap()
+    cluster.value(ordinal, &query).await
 }
 
 async fn wait_for_thread(cluster: &Cluster, ordinal: usize, state: &str) {
@@ -43,7 +40,7 @@ async fn wait_for_thread(cluster: &Cluster, ordinal: usize, state: &str) {
 }
 
 async fn start_long_update(cluster: &Cluster) -> (u32, JoinHandle<mysql_async::Result<()>>) {
-    let mut client = cluster.instances[0].client().await.unwrap();
+    let mut client = cluster.app(0).await;
     let id = client.id();
     let update = tokio::spawn(async move { client.query_drop(LONG_UPDATE).await });
     wait_for_thread(cluster, 0, "User sleep").await;
@@ -52,9 +49,9 @@ async fn start_long_update(cluster: &Cluster) -> (u32, JoinHandle<mysql_async::R
 
 /// The applier of instance 1 waits until the returned connection is dropped.
 async fn block_applier(cluster: &Cluster) -> Conn {
-    let mut report = cluster.instances[1].admin_client().await.unwrap();
-    report.query_drop("BEGIN").await.unwrap();
-    report.query_drop("SELECT * FROM shop.t").await.unwrap();
+    let mut report = cluster.admin(1).await;
+    report.run("BEGIN").await;
+    report.run("SELECT * FROM shop.t").await;
     run_as_admin(cluster, 0, "ALTER TABLE shop.t FORCE").await;
     wait_for_thread(cluster, 1, "Waiting for table metadata lock").await;
     report
@@ -81,35 +78,25 @@ async fn freeze(cluster: &Cluster) -> Result<AgentState, String> {
 
 async fn terminate(cluster: &Cluster) -> AgentState {
     cluster.instances[0].signal_agent(Signal::SIGTERM);
-    cluster
-        .wait_for_state(0, "SIGTERM", |it| it.terminating)
-        .await
+    cluster.wait_for_termination(0).await
 }
 
 /// Starts a new agent once the old one has exited.
 async fn replace_pod(cluster: &mut Cluster) -> AgentState {
     assert!(cluster.instances[0].wait_for_agent_exit().await.success());
     cluster.instances[0].start();
-    let has_data = |state: &AgentState| matches!(state.volume, VolumeState::Data { .. });
-    cluster.wait_for_state(0, "data", has_data).await
+    cluster.wait_for_data(0).await
 }
 
 fn assert_orderly_stop(state: &AgentState) {
-    let VolumeState::Data { on_disk } = &state.volume else {
-        panic!("{state:?}")
-    };
+    let on_disk = data_of(state);
     assert!(on_disk.last_binlogs.last().unwrap().stopped, "{state:?}");
     assert_eq!(state.orderly_stop.as_ref(), Some(&on_disk.binlog));
 }
 
 /// The exit code and the number of failed starts.
 fn last_exit(state: &AgentState) -> (Option<i32>, u32) {
-    let MysqldState::Gated {
-        last_exit: Some(exit),
-    } = &state.mysqld
-    else {
-        panic!("{state:?}")
-    };
+    let exit = exit_of(state);
     (exit.code, exit.failed_starts)
 }
 
@@ -139,7 +126,7 @@ async fn terminating_primary_ends_a_long_update() {
 #[tokio::test(flavor = "multi_thread")]
 async fn freeze_does_not_wait_into_the_next_statement_of_a_batch_job() {
     let cluster = start(1).await;
-    let mut client = cluster.instances[0].client().await.unwrap();
+    let mut client = cluster.app(0).await;
     let batch = format!("UPDATE shop.t SET v = SLEEP(5) WHERE id = 1; {LONG_UPDATE}");
     tokio::spawn(async move { client.query_drop(batch).await });
     let old = "performance_schema.threads \
@@ -170,14 +157,14 @@ async fn freeze_takes_no_lock_until_it_can_succeed() {
     assert!(!update.is_finished());
     run_as_admin(&cluster, 0, &format!("KILL {id}")).await;
 
-    let mut client = cluster.instances[0].client().await.unwrap();
-    client.query_drop("LOCK TABLES t WRITE").await.unwrap();
+    let mut client = cluster.app(0).await;
+    client.run("LOCK TABLES t WRITE").await;
     let message = freeze(&cluster).await.unwrap_err();
     assert!(
         message.contains(&format!("session {} of app", client.id())),
         "{message}"
     );
-    client.query_drop("UNLOCK TABLES").await.unwrap();
+    client.run("UNLOCK TABLES").await;
     assert_eq!(count(&cluster, 0, attempts).await, 0);
 
     let report = block_applier(&cluster).await;
@@ -188,19 +175,16 @@ async fn freeze_takes_no_lock_until_it_can_succeed() {
     wait_for_replica(&cluster).await;
 
     // Neither an idle transaction nor statements that always hold the lock prevent the freeze.
-    client.query_drop("BEGIN").await.unwrap();
-    client
-        .query_drop("INSERT INTO t VALUES (2, 2)")
-        .await
-        .unwrap();
-    let mut busy = cluster.instances[0].client().await.unwrap();
+    client.run("BEGIN").await;
+    client.run("INSERT INTO t VALUES (2, 2)").await;
+    let mut busy = cluster.app(0).await;
     let short = "UPDATE t SET v = v + 1 + SLEEP(0.1) WHERE id = 1";
     tokio::spawn(async move { while busy.query_drop(short).await.is_ok() {} });
     wait_for_thread(&cluster, 0, "User sleep").await;
     let mut clients = Vec::new();
     for _ in 0..20 {
-        clients.push(cluster.instances[0].client().await.unwrap());
-        clients.push(cluster.instances[0].admin_client().await.unwrap());
+        clients.push(cluster.app(0).await);
+        clients.push(cluster.admin(0).await);
     }
     freeze(&cluster).await.unwrap();
     assert_eq!(count(&cluster, 0, attempts).await, 1);
@@ -293,10 +277,9 @@ async fn only_an_orderly_stop_keeps_the_epoch_strict() {
     );
 
     resume(&cluster).await;
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
-    admin.query_drop("SHUTDOWN").await.unwrap();
-    let has_exited = |state: &AgentState| matches!(state.mysqld, MysqldState::Gated { .. });
-    let state = cluster.wait_for_state(0, "the exit", has_exited).await;
+    let mut admin = cluster.admin(0).await;
+    admin.run("SHUTDOWN").await;
+    let state = cluster.wait_until_gated(0).await;
     assert_eq!((state.not_strict, state.orderly_stop), (vec![1], None));
 
     cluster.increment_epoch();
@@ -382,11 +365,8 @@ async fn restart_replica(cluster: &Cluster) {
 async fn terminating_primary_serves_during_a_rollback() {
     let cluster = start_with_long_grace_period().await;
     let writers = start_writers(&cluster, 1).await;
-    let mut client = cluster.instances[0].client().await.unwrap();
-    client
-        .query_drop("SET cte_max_recursion_depth=1000000")
-        .await
-        .unwrap();
+    let mut client = cluster.app(0).await;
+    client.run("SET cte_max_recursion_depth=1000000").await;
     let insert = "INSERT INTO t WITH RECURSIVE s (n) AS (SELECT 2 UNION ALL SELECT n + 1 FROM s \
                   WHERE n < 1000000) SELECT n, IF(n = 1000000, SLEEP(600), 0) FROM s";
     let job = tokio::spawn(async move { client.query_drop(insert).await });
@@ -410,11 +390,7 @@ async fn fence_waits_for_a_slow_command() {
     let cluster = start(1).await;
     let (_, update) = start_long_update(&cluster).await;
     // Without a target, this holds the command connection for 10 s.
-    let slow = Command::Freeze {
-        id: "s1".to_owned(),
-        wait_milliseconds: 20_000,
-        target: None,
-    };
+    let slow = freeze_command("s1", 20_000);
     let fence = async {
         wait_for_thread(&cluster, 0, "Waiting for global read lock").await;
         cluster.execute(0, Command::Fence).await;

@@ -2,13 +2,11 @@
 
 use std::{fs, io::Write, path::PathBuf};
 
-use mysql_async::prelude::Queryable;
 use nix::sys::signal::Signal;
-use wire::AgentState;
 
 use crate::log_space::start_on_small_volumes;
-use crate::no_op_transactions::run_as_admin;
-use crate::proxy::eventually;
+use crate::tier::sql::{Sql, run_as_admin};
+use crate::tier::wait::{eventually, wait_until};
 use crate::tier::{Cluster, WAIT_TIMEOUT};
 
 /// Above the limit on a small volume, including the margin of a copy.
@@ -22,14 +20,9 @@ fn data_file(cluster: &Cluster, name: &str) -> PathBuf {
     format!("/proc/{agent}/root{}/{name}", datadir.display()).into()
 }
 
-async fn query_text(cluster: &Cluster, query: &str) -> String {
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
-    admin.query_first(query).await.unwrap().unwrap()
-}
-
 async fn default_log(cluster: &Cluster) -> String {
     let query = "SELECT SUBSTRING_INDEX(@@general_log_file, '/', -1)";
-    query_text(cluster, query).await
+    cluster.value(0, query).await
 }
 
 async fn wait_until_short(cluster: &Cluster, name: &str) {
@@ -40,14 +33,14 @@ async fn wait_until_short(cluster: &Cluster, name: &str) {
 
 /// Logs 32 MiB while the agent is stopped, and waits until the files are short again.
 async fn overfill(cluster: &Cluster, files: &[&str]) {
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
-    admin.query_drop("SET long_query_time=0").await.unwrap();
+    let mut admin = cluster.admin(0).await;
+    admin.run("SET long_query_time=0").await;
     let statement = format!("DO '{}'", "x".repeat(512 << 10));
     cluster.instances[0].signal_agent(Signal::SIGSTOP);
     for _ in 0..64 {
-        admin.query_drop(&statement).await.unwrap();
+        admin.run(&statement).await;
     }
-    admin.query_drop("DO 'the last entry'").await.unwrap();
+    admin.run("DO 'the last entry'").await;
     cluster.instances[0].signal_agent(Signal::SIGCONT);
     for file in files {
         wait_until_short(cluster, file).await;
@@ -81,16 +74,16 @@ async fn tables_are_emptied_on_a_read_only_server() {
     let executed = cluster.query_server(0).await.executed;
     overfill(&cluster, &["mysql/general_log.CSV", "mysql/slow_log.CSV"]).await;
     let switches = "SELECT CONCAT(@@general_log, @@slow_query_log)";
-    let are_on = async || query_text(&cluster, switches).await == "11";
+    let are_on = async || cluster.value::<String>(0, switches).await == "11";
     assert!(eventually(WAIT_TIMEOUT, are_on).await);
     assert_eq!(cluster.query_server(0).await.executed, executed);
 
     run_as_admin(&cluster, 0, "DO 'afterward'; SET GLOBAL general_log=OFF").await;
     let count = "SELECT COUNT(*) FROM mysql.general_log WHERE argument='DO ''afterward'''";
-    assert_eq!(query_text(&cluster, count).await, "1");
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
-    let check = admin.query_first("CHECK TABLE mysql.general_log").await;
-    let (_, _, _, result): (String, String, String, String) = check.unwrap().unwrap();
+    assert_eq!(cluster.value::<String>(0, count).await, "1");
+    let mut admin = cluster.admin(0).await;
+    let (_, _, _, result): (String, String, String, String) =
+        admin.value("CHECK TABLE mysql.general_log").await;
     assert_eq!(result, "OK");
 }
 
@@ -105,8 +98,8 @@ async fn a_log_is_switched_on_again_after_a_failure() {
     let has_failed = async || cluster.instances[0].log().contains("general_log=ON");
     assert!(eventually(WAIT_TIMEOUT, has_failed).await);
     fs::remove_dir(&file).unwrap();
-    let is_on = async || query_text(&cluster, "SELECT @@general_log").await == "1";
-    assert!(eventually(WAIT_TIMEOUT, is_on).await, "the log stays off");
+    let is_on = async || cluster.value::<String>(0, "SELECT @@general_log").await == "1";
+    wait_until("the log to be enabled", is_on).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -145,8 +138,7 @@ async fn logs_of_an_earlier_run_are_shortened_before_mysqld_starts() {
         file.set_len(1 << 30).unwrap();
     }
     instance.start();
-    let is_scanned = |state: &AgentState| matches!(state.volume, wire::VolumeState::Data { .. });
-    instance.wait_for_state("the volume", is_scanned).await;
+    cluster.wait_for_data(0).await;
     let are_short = files.map(|path| fs::metadata(path).unwrap().len() < FILE_BYTES_MAX);
     assert_eq!(are_short, [true, true, false]);
 }

@@ -2,7 +2,7 @@
 
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
-use wire::{Command, MysqlEndpoint, ReceiverState, ServerState};
+use wire::{Command, MysqlEndpoint};
 
 use crate::tier::Cluster;
 
@@ -28,30 +28,19 @@ async fn agent_retries_a_dropped_connection_before_mysql_does() {
     let cluster = Cluster::start_writable(2).await;
     cluster.execute(1, Command::Fence).await;
     let within = cluster.query_server(0).await.executed;
-    let is_applied = |server: &ServerState| server.executed.contains(&within);
-    cluster.wait_for_server(1, "all data", is_applied).await;
+    cluster.wait_for_executed(1, &within).await;
     let until = within.clone();
     cluster.execute(1, Command::Promote { until, k: 0 }).await;
     let primary = cluster.endpoint(0).await;
     let port = start_proxy(primary.port, 2).await;
     let source = MysqlEndpoint { port, ..primary };
-    cluster
-        .execute(
-            1,
-            Command::Follow {
-                source,
-                within,
-                acknowledge: false,
-            },
-        )
-        .await;
-    let is_connected = |server: &ServerState| {
-        let replication = server.replication.as_ref();
-        replication.is_some_and(|it| it.receiver == ReceiverState::Yes)
+    let follow = Command::Follow {
+        source,
+        within,
+        acknowledge: false,
     };
-    cluster
-        .wait_for_server(1, "a connection", is_connected)
-        .await;
+    cluster.execute(1, follow).await;
+    cluster.wait_for_receiver(1).await;
     let log = cluster.instances[1].log();
     assert!(log.contains("This was attempt 1/"), "{log}");
     assert!(!log.contains("This was attempt 2/"), "{log}");

@@ -8,47 +8,28 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::{
-    metrics::wait_until_ackers_disconnect,
-    tier::{Cluster, received_gtids},
-};
+use crate::metrics::wait_until_ackers_disconnect;
+use crate::tier::state::{exit_of, server_of};
+use crate::tier::{Cluster, commands::assert_refused, received_gtids, sql::Sql};
 use katazuke_core::observed::{ReplicationError, ReplicationErrorKind};
 use mysql_async::{Conn, prelude::Queryable};
 use nix::sys::signal::Signal;
-use wire::{Command, CommandOutcome, MysqldState, ReceiverState, ServerState};
+use wire::{Command, MysqldState, ReceiverState, ServerState};
 
 /// A client that reads on the replica and holds a lock that stops its applier.
 async fn applier_blocked_by_a_client() -> (Cluster, Conn) {
-    let cluster = Cluster::start_writable(2).await;
-    let mut writer = cluster.instances[0].client().await.unwrap();
-    writer
-        .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
-        .await
-        .unwrap();
-    let executed = cluster.execute(0, Command::Peers).await;
-    let MysqldState::Running { server } = executed.mysqld else {
-        panic!("runs")
-    };
-    cluster
-        .wait_for_server(1, "the table", |replica| {
-            replica.executed.contains(&server.executed)
-        })
-        .await;
+    let (cluster, mut writer) = Cluster::start_with_table(2).await;
+    let server = cluster.query_server(0).await;
+    cluster.wait_for_executed(1, &server.executed).await;
     assert_eq!(cluster.instances[1].probe("/readyz").await.0, 503);
     cluster.execute(1, Command::ServeReads).await;
     assert_eq!(cluster.instances[1].probe("/readyz").await.0, 200);
-    let mut reader = cluster.instances[1].client().await.unwrap();
-    reader.query_drop("LOCK TABLES w READ").await.unwrap();
+    let mut reader = cluster.app(1).await;
+    reader.run("LOCK TABLES w READ").await;
     for id in 0..20 {
-        writer
-            .query_drop(format!("INSERT INTO w VALUES ({id})"))
-            .await
-            .unwrap();
+        writer.run(format!("INSERT INTO w VALUES ({id})")).await;
     }
-    let state = cluster.execute(1, Command::Peers).await;
-    let MysqldState::Running { server } = state.mysqld else {
-        panic!("runs")
-    };
+    let server = cluster.query_server(1).await;
     assert!(
         !server.executed.contains(&received_gtids(&server)),
         "acknowledged, received, not applied"
@@ -62,28 +43,12 @@ async fn catch_up_kills_client_that_blocks_applier() {
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
     cluster.increment_epoch();
     cluster.execute(1, Command::Fence).await;
-    let early = cluster
-        .send(
-            1,
-            Command::Promote {
-                until: received_gtids(&cluster.server(1).await),
-                k: 0,
-            },
-        )
-        .await;
-    assert!(
-        matches!(early.outcome, CommandOutcome::Refused { .. }),
-        "{:?}",
-        early.outcome
-    );
+    let until = received_gtids(&cluster.server(1).await);
+    let early = cluster.send(1, Command::Promote { until, k: 0 }).await;
+    assert_refused(&early.outcome);
     let begun = Instant::now();
-    assert_eq!(
-        cluster.send(1, Command::CatchUp).await.outcome,
-        CommandOutcome::Started
-    );
-    let state = cluster
-        .wait_for_state(1, "everything applied", |state| state.job.is_none())
-        .await;
+    cluster.start_job(1, Command::CatchUp).await;
+    let state = cluster.wait_for_job_end(1).await;
     assert_eq!(state.job_failure, None);
     assert!(
         begun.elapsed() > Duration::from_secs(3),
@@ -93,26 +58,14 @@ async fn catch_up_kills_client_that_blocks_applier() {
         reader.query_drop("DO 1").await.is_err(),
         "the client was not what blocked"
     );
-    let unknown = "00000000-0000-0000-0000-000000000001:1".parse().unwrap();
-    let beyond = cluster
-        .send(
-            1,
-            Command::Promote {
-                until: unknown,
-                k: 0,
-            },
-        )
-        .await;
-    assert!(
-        matches!(beyond.outcome, CommandOutcome::Refused { .. }),
-        "{:?}",
-        beyond.outcome
-    );
+    let until = "00000000-0000-0000-0000-000000000001:1".parse().unwrap();
+    let beyond = cluster.send(1, Command::Promote { until, k: 0 }).await;
+    assert_refused(&beyond.outcome);
     cluster.promote(1, 0).await;
     cluster.enable_writes(1, 0).await;
-    let mut client = cluster.instances[1].client().await.unwrap();
-    let rows: Option<u32> = client.query_first("SELECT COUNT(*) FROM w").await.unwrap();
-    assert_eq!(rows, Some(20));
+    let mut client = cluster.app(1).await;
+    let rows: u32 = client.value("SELECT COUNT(*) FROM w").await;
+    assert_eq!(rows, 20);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -124,10 +77,8 @@ async fn saves_and_discards_errant_relay_log_transactions() {
     // applier would get its lock before the SIGKILL.
     cluster.kill_mysqld(1).await;
     let state = cluster.boot(1).await;
-    let MysqldState::Running { server } = &state.mysqld else {
-        panic!("runs")
-    };
-    let tail = received_gtids(server).subtract(&kept);
+    let server = server_of(&state);
+    let tail = received_gtids(&server).subtract(&kept);
     assert_eq!(tail.count(), 20, "relay logs outlive a kill");
     let replication = server.replication.as_ref().unwrap();
     assert!(
@@ -139,9 +90,7 @@ async fn saves_and_discards_errant_relay_log_transactions() {
         .execute(1, Command::DiscardRelayLogs { kept: kept.clone() })
         .await;
     assert_ne!(after.incarnation, state.incarnation);
-    let MysqldState::Running { server } = after.mysqld else {
-        panic!("runs")
-    };
+    let server = server_of(&after);
     assert_eq!(server.replication, None);
     assert_eq!(received_gtids(&server), kept);
     cluster.execute(1, Command::Kill).await;
@@ -179,8 +128,8 @@ fn corrupt_relay_log(data: &Path, before_the_end: u64, bytes: usize) {
 
 /// mysqld repairs damage at the end of the last relay log on startup (fact 12).
 async fn rotate_relay_log(cluster: &Cluster) {
-    let mut hand = cluster.instances[1].admin_client().await.unwrap();
-    hand.query_drop("FLUSH LOCAL RELAY LOGS").await.unwrap();
+    let mut hand = cluster.admin(1).await;
+    hand.run("FLUSH LOCAL RELAY LOGS").await;
 }
 
 /// With fsynced acknowledgements, only this counter invalidates a replica's relay logs.
@@ -201,10 +150,8 @@ async fn relay_log_truncation_at_startup_renews_incarnation() {
         corrupt_relay_log(&data, before_the_end, bytes);
         cluster.kill_mysqld(1).await;
         let booted = cluster.boot(1).await;
-        let MysqldState::Running { server } = &booted.mysqld else {
-            panic!("runs")
-        };
-        let lost = everything.subtract(&received_gtids(server));
+        let server = server_of(&booted);
+        let lost = everything.subtract(&received_gtids(&server));
         assert!(!lost.is_empty(), "{bytes} bytes did no damage");
         assert_ne!(booted.incarnation, before, "it lost {lost}");
         assert_ne!(
@@ -213,35 +160,25 @@ async fn relay_log_truncation_at_startup_renews_incarnation() {
             "also where ACKs are fsynced"
         );
         cluster.start_replication(1, 0).await;
-        cluster
-            .wait_for_server(1, "what it received anew", |server| {
-                server.executed.contains(&everything)
-            })
-            .await;
+        cluster.wait_for_executed(1, &everything).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn corrupt_relay_logs_are_reported_and_refetched() {
     let cluster = Cluster::start_writable(2).await;
-    let mut hand = cluster.instances[1].admin_client().await.unwrap();
+    let mut hand = cluster.admin(1).await;
     // A running applier has already read the events that it has not applied.
-    hand.query_drop("STOP REPLICA SQL_THREAD").await.unwrap();
-    let mut writer = cluster.instances[0].client().await.unwrap();
-    writer
-        .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
-        .await
-        .unwrap();
+    hand.run("STOP REPLICA SQL_THREAD").await;
+    let mut writer = cluster.app(0).await;
+    writer.run("CREATE TABLE w (id BIGINT PRIMARY KEY)").await;
     for id in 0..20 {
-        writer
-            .query_drop(format!("INSERT INTO w VALUES ({id})"))
-            .await
-            .unwrap();
+        writer.run(format!("INSERT INTO w VALUES ({id})")).await;
     }
     let everything = cluster.query_server(0).await.executed;
     rotate_relay_log(&cluster).await;
     corrupt_relay_log(&cluster.instances[1].path("volume/data"), 900, 8);
-    hand.query_drop("START REPLICA SQL_THREAD").await.unwrap();
+    hand.run("START REPLICA SQL_THREAD").await;
     let damaged = |server: &ServerState| {
         let replication = server.replication.as_ref();
         let error = replication.and_then(|replication| replication.applier_error.clone());
@@ -255,11 +192,7 @@ async fn corrupt_relay_logs_are_reported_and_refetched() {
     assert_ne!(after.incarnation, before, "it proves nothing any more");
     assert!(after.archives.is_empty(), "the source has all of it");
     cluster.start_replication(1, 0).await;
-    cluster
-        .wait_for_server(1, "what it received anew", |server| {
-            server.executed.contains(&everything)
-        })
-        .await;
+    cluster.wait_for_executed(1, &everything).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -300,13 +233,10 @@ async fn watch_stream_sends_heartbeats_and_reports_exit() {
 #[tokio::test(flavor = "multi_thread")]
 async fn restarting_applier_keeps_acks_enabled() {
     let cluster = Cluster::start_writable(2).await;
-    let mut hand = cluster.instances[1].admin_client().await.unwrap();
-    hand.query_drop("STOP REPLICA SQL_THREAD").await.unwrap();
-    let mut writer = cluster.instances[0].client().await.unwrap();
-    writer
-        .query_drop("CREATE TABLE w (id BIGINT)")
-        .await
-        .unwrap();
+    let mut hand = cluster.admin(1).await;
+    hand.run("STOP REPLICA SQL_THREAD").await;
+    let mut writer = cluster.app(0).await;
+    writer.run("CREATE TABLE w (id BIGINT)").await;
     // The operator's observation is stale: the replica has received more since.
     let act = Command::Follow {
         source: cluster.endpoint(0).await,
@@ -328,21 +258,13 @@ async fn restarting_applier_keeps_acks_enabled() {
 #[tokio::test(flavor = "multi_thread")]
 async fn primary_restart_resolves_account_statement_deadlock() {
     let cluster = Cluster::start_writable(2).await;
-    let mut hand = cluster.instances[0].admin_client().await.unwrap();
+    let mut hand = cluster.admin(0).await;
     cluster.execute(1, Command::Fence).await;
     wait_until_ackers_disconnect(&mut hand).await;
     let waiting = tokio::spawn(async move { hand.query_drop("CREATE USER x").await });
-    cluster
-        .wait_for_server(0, "a waiter", |server| server.semi_sync.waiting > 0)
-        .await;
+    cluster.wait_for_blocked_commit(0).await;
     cluster.increment_version();
-    let server = cluster.server(0).await;
-    let follow = Command::Follow {
-        source: cluster.endpoint(0).await,
-        within: server.executed.union(&server.last_binlog_gtids),
-        acknowledge: false,
-    };
-    cluster.execute(1, follow).await;
+    cluster.follow(1, 0).await;
     cluster
         .wait_for_server(1, "kept out", |server| {
             let replication = server.replication.as_ref();
@@ -355,21 +277,12 @@ async fn primary_restart_resolves_account_statement_deadlock() {
     assert!(!waiting.is_finished());
 
     let state = cluster.stop(0).await;
-    let MysqldState::Gated {
-        last_exit: Some(exit),
-    } = state.mysqld
-    else {
-        panic!("{:?}", state.mysqld)
-    };
+    let exit = exit_of(&state);
     assert_eq!(exit.signal, Some(9), "a shutdown answers OK to who waits");
     assert!(waiting.await.unwrap().is_err());
     cluster.execute(0, Command::Resume).await;
     let primary = cluster.wait_for_server(0, "an answer", |_| true).await;
-    cluster
-        .wait_for_server(1, "what had waited", |server| {
-            received_gtids(server).contains(&primary.executed)
-        })
-        .await;
+    cluster.wait_for_received(1, &primary.executed).await;
 }
 
 /// A manual reset discards acknowledged transactions, which may have no other replica copy until
@@ -378,17 +291,15 @@ async fn primary_restart_resolves_account_statement_deadlock() {
 async fn manual_relay_log_reset_renews_incarnation() {
     let cluster = Cluster::start_writable(2).await;
     let before = cluster.state(1).await.incarnation;
-    let mut admin = cluster.instances[1].admin_client().await.unwrap();
-    admin.query_drop("STOP REPLICA SQL_THREAD").await.unwrap();
-    let mut client = cluster.instances[0].client().await.unwrap();
+    let mut admin = cluster.admin(1).await;
+    admin.run("STOP REPLICA SQL_THREAD").await;
+    let mut client = cluster.app(0).await;
     let create = "CREATE TABLE w (id BIGINT PRIMARY KEY)";
-    client.query_drop(create).await.unwrap();
+    client.run(create).await;
     let backlog = cluster.query_server(0).await.executed;
-    cluster
-        .wait_for_server(1, "the backlog", |s| received_gtids(s).contains(&backlog))
-        .await;
-    admin.query_drop("STOP REPLICA").await.unwrap();
-    admin.query_drop("RESET REPLICA").await.unwrap();
+    cluster.wait_for_received(1, &backlog).await;
+    admin.run("STOP REPLICA").await;
+    admin.run("RESET REPLICA").await;
     let state = cluster
         .wait_for_state(1, "less than before", |state| match &state.mysqld {
             MysqldState::Running { server } => !received_gtids(server).contains(&backlog),
@@ -400,12 +311,8 @@ async fn manual_relay_log_reset_renews_incarnation() {
         data_loss_suffix(&state.incarnation),
         data_loss_suffix(&before)
     );
-    admin.query_drop("START REPLICA").await.unwrap();
-    cluster
-        .wait_for_server(1, "received again", |s| {
-            received_gtids(s).contains(&backlog)
-        })
-        .await;
+    admin.run("START REPLICA").await;
+    cluster.wait_for_received(1, &backlog).await;
     let incarnation = cluster.state(1).await.incarnation;
     assert_eq!(incarnation, state.incarnation, "once");
     // The agent's commands also discard relay logs, once they are fully applied.
@@ -420,7 +327,7 @@ async fn manual_relay_log_reset_renews_incarnation() {
 #[tokio::test(flavor = "multi_thread")]
 async fn replication_filter_is_reported_even_after_removal() {
     let cluster = Cluster::start_writable(2).await;
-    let mut admin = cluster.instances[1].admin_client().await.unwrap();
+    let mut admin = cluster.admin(1).await;
     let told =
         |server: &ServerState| server.filtered.as_deref() == Some("Replicate_Ignore_DB=shop");
     assert!(!told(&cluster.query_server(1).await));
@@ -430,7 +337,7 @@ async fn replication_filter_is_reported_even_after_removal() {
             &format!("CHANGE REPLICATION FILTER REPLICATE_IGNORE_DB=({databases})"),
             "START REPLICA SQL_THREAD",
         ] {
-            admin.query_drop(statement).await.unwrap();
+            admin.run(statement).await;
         }
     };
     filter(&mut admin, "shop").await;

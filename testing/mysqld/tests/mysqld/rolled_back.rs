@@ -6,8 +6,7 @@ use gtid::GtidSet;
 use serde_json::json;
 
 use crate::binlog_truncation::run_archive_command;
-use crate::no_op_transactions::run_as_admin;
-use crate::tier::Cluster;
+use crate::tier::{Cluster, sql::run_as_admin};
 
 const SETUP: &str = "USE shop; FLUSH BINARY LOGS; CREATE TABLE t (id INT PRIMARY KEY, \
     a MEDIUMINT, b BIGINT UNSIGNED, c DECIMAL(20,3), d DOUBLE, e YEAR, f TIME(3), g DATETIME(6), \

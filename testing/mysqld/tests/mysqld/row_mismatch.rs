@@ -3,8 +3,7 @@
 use mysql_async::prelude::Queryable;
 use wire::ServerState;
 
-use crate::no_op_transactions::{run_as_admin, wait_until_applied};
-use crate::tier::Cluster;
+use crate::tier::{Cluster, sql::run_as_admin, wait::wait_until_applied};
 
 /// The condition makes MySQL log the parent's rows first.
 const CASCADE: &str = "DELETE p, k FROM p JOIN k ON k.p = p.id WHERE p.id = 1";
@@ -41,7 +40,7 @@ async fn only_a_repeated_cascade_explains_a_stopped_applier() {
         );
         run_as_admin(&cluster, 1, &unlogged).await;
         let before = cluster.query_server(0).await.executed;
-        let mut admin = cluster.instances[0].admin_client().await.unwrap();
+        let mut admin = cluster.admin(0).await;
         let now: Option<u64> = admin.query_first("SELECT UNIX_TIMESTAMP()").await.unwrap();
         run_as_admin(&cluster, 0, &format!("USE d; {statements}")).await;
         let gtid = cluster.query_server(0).await.executed.subtract(&before);

@@ -1,8 +1,8 @@
 //! Drift of enforced MySQL variables, and config validation (clustering.md, section 15).
 
-use crate::tier::Cluster;
+use crate::tier::{Cluster, commands::assert_refused_as, sql::Sql, state::server_of};
 use mysql_async::prelude::Queryable;
-use wire::{Command, CommandOutcome, DurabilityLevel, RejectionReason, RelayLogDurability};
+use wire::{Command, DurabilityLevel, RejectionReason, RelayLogDurability};
 
 /// Every dynamic managed variable, with a different value.
 const DYNAMIC_VARIABLES: [(&str, &str); 18] = [
@@ -46,7 +46,7 @@ fn sorted_names<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<String> {
 async fn reports_and_reverts_manual_changes() {
     let cluster = Cluster::start_writable(2).await;
     for ordinal in [0, 1] {
-        let mut admin = cluster.instances[ordinal].admin_client().await.unwrap();
+        let mut admin = cluster.admin(ordinal).await;
         admin.query_drop("STOP REPLICA SQL_THREAD").await.ok();
         let refused = admin.query_drop("SET GLOBAL gtid_mode=ON_PERMISSIVE").await;
         let refusal = refused.unwrap_err().to_string();
@@ -61,7 +61,7 @@ async fn reports_and_reverts_manual_changes() {
             assert!(changed.is_ok(), "{name}: {changed:?}");
         }
         if ordinal == 1 {
-            admin.query_drop("START REPLICA SQL_THREAD").await.unwrap();
+            admin.run("START REPLICA SQL_THREAD").await;
         }
         let as_forced = ["gtid_mode", "enforce_gtid_consistency", "binlog_encryption"];
         let drifted = sorted_names(
@@ -80,18 +80,15 @@ async fn reports_and_reverts_manual_changes() {
         let state = cluster
             .execute(ordinal, Command::PutBack { settings })
             .await;
-        let wire::MysqldState::Running { server } = state.mysqld else {
-            panic!("does not run");
-        };
+        let server = server_of(&state);
         assert_eq!(server.drift, []);
         assert!(
             server.replication.is_none_or(|r| r.applier),
             "it applies on"
         );
         let kept: Vec<String> = admin
-            .query("SELECT variable_name FROM performance_schema.persisted_variables")
-            .await
-            .unwrap();
+            .rows("SELECT variable_name FROM performance_schema.persisted_variables")
+            .await;
         assert_eq!(kept, Vec::<String>::new(), "nothing is persisted");
         // The values match those at startup exactly.
         let observed = cluster.query_server(ordinal).await;
@@ -102,59 +99,40 @@ async fn reports_and_reverts_manual_changes() {
 /// Manually making the primary read-only rejects client writes, so it must be reported.
 #[tokio::test(flavor = "multi_thread")]
 async fn reports_and_reverts_read_only_on_primary() {
-    let cluster = Cluster::start_writable(1).await;
-    let mut client = cluster.instances[0].client().await.unwrap();
-    let create = "CREATE TABLE w (id BIGINT PRIMARY KEY)";
-    client.query_drop(create).await.unwrap();
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
+    let (cluster, mut client) = Cluster::start_with_table(1).await;
+    let mut admin = cluster.admin(0).await;
     for closing in ["read_only", "super_read_only"] {
         let close = format!("SET GLOBAL {closing}=ON");
-        admin.query_drop(close).await.unwrap();
+        admin.run(close).await;
         let closed = |server: &wire::ServerState| server.drift.iter().any(|it| it.name == closing);
         let server = cluster.wait_for_server(0, "the drift", closed).await;
         assert!(!server.read_only, "no order of ours closed it");
         let settings: Vec<String> = server.drift.into_iter().map(|drift| drift.name).collect();
         cluster.execute(0, Command::PutBack { settings }).await;
-        client
-            .query_drop("REPLACE INTO w VALUES (1)")
-            .await
-            .unwrap();
+        client.run("REPLACE INTO w VALUES (1)").await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rejects_reverting_unenforced_or_read_only_variables() {
     let cluster = Cluster::start_writable(1).await;
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
+    let mut admin = cluster.admin(0).await;
     for name in READ_ONLY_VARIABLES {
         let refused = admin.query_drop(format!("SET GLOBAL {name}=DEFAULT")).await;
         assert!(refused.is_err(), "{name} is taken by a running server");
     }
     // Use a variable that other commands do not revert, unlike sync_binlog (section 3).
-    admin
-        .query_drop("SET GLOBAL binlog_order_commits=0")
-        .await
-        .unwrap();
+    admin.run("SET GLOBAL binlog_order_commits=0").await;
     for wrong in READ_ONLY_VARIABLES
         .into_iter()
         .chain(["max_connections", "sync_binlog; SHUTDOWN"])
     {
         let settings = vec!["binlog_order_commits".to_owned(), wrong.to_owned()];
         let reply = cluster.send(0, Command::PutBack { settings }).await;
-        let refused = matches!(
-            reply.outcome,
-            CommandOutcome::Refused {
-                refusal: RejectionReason::WrongState,
-                ..
-            }
-        );
-        assert!(refused, "{wrong}: {:?}", reply.outcome);
+        assert_refused_as(&reply.outcome, RejectionReason::WrongState);
     }
-    let kept: Option<u32> = admin
-        .query_first("SELECT @@GLOBAL.binlog_order_commits")
-        .await
-        .unwrap();
-    assert_eq!(kept, Some(0), "nothing was set beside what was refused");
+    let kept: u32 = admin.value("SELECT @@GLOBAL.binlog_order_commits").await;
+    assert_eq!(kept, 0, "nothing was set beside what was refused");
 }
 
 /// With `Fsynced`, an instance with unsynced commits does not count until its agent has fsynced
@@ -167,15 +145,15 @@ async fn relaxed_durability_requires_fsync_by_agent() {
     cluster.execute(1, Command::Peers).await;
     let fsynced = |server: &wire::ServerState| server.relay_log == RelayLogDurability::Fsynced;
     cluster.wait_for_server(1, "all fsynced", fsynced).await;
-    let mut admin = cluster.instances[1].admin_client().await.unwrap();
+    let mut admin = cluster.admin(1).await;
     for (name, careless) in [("sync_binlog", 0), ("innodb_flush_log_at_trx_commit", 2)] {
         let set = |value: u32| format!("SET GLOBAL {name}={value}");
-        admin.query_drop(set(careless)).await.unwrap();
+        admin.run(set(careless)).await;
         let doubted = |server: &wire::ServerState| {
             server.relay_log == RelayLogDurability::Written && !server.drift.is_empty()
         };
         cluster.wait_for_server(1, "the doubt", doubted).await;
-        admin.query_drop(set(1)).await.unwrap();
+        admin.run(set(1)).await;
         let doubted = cluster
             .wait_for_server(1, "no drift", |server| server.drift.is_empty())
             .await;
@@ -192,9 +170,7 @@ async fn validate_config(cluster: &Cluster, settings: &str) -> Option<String> {
         my_cnf: format!("[mysqld]\n# From spec.config.\n{settings}\n"),
     };
     let body = serde_json::to_vec(&trial).unwrap();
-    let answer = instance.post(&instance.operator, wire::PATH_CONFIG_VALIDATION, body);
-    let (status, body) = answer.await.unwrap();
-    assert_eq!(status, 200, "{body:?}");
+    let body = instance.call(wire::PATH_CONFIG_VALIDATION, body).await;
     let tried: wire::ConfigValidationResponse = serde_json::from_slice(&body).unwrap();
     tried.error
 }
@@ -258,6 +234,6 @@ async fn validates_config_without_restart() {
         futures::future::join_all(results).await,
         [true, false].repeat(3)
     );
-    let mut client = cluster.instances[0].client().await.unwrap();
-    client.query_drop("CREATE TABLE w (id INT)").await.unwrap();
+    let mut client = cluster.app(0).await;
+    client.run("CREATE TABLE w (id INT)").await;
 }

@@ -1,16 +1,15 @@
 //! mysqld startup, volume scanning and account security.
 
-use crate::tier::{Cluster, uuid_of};
-use mysql_async::prelude::Queryable;
+use crate::tier::state::{data_of, server_of};
+use crate::tier::{Cluster, commands::assert_refused, sql::Sql, uuid_of};
 use nix::sys::signal::Signal;
-use wire::{Command, CommandOutcome, MysqldState, ReceiverState, VolumeState};
+use wire::{Command, MysqldState, ReceiverState, VolumeState};
 
 /// A killed mysqld leaves a lock file whose PID may be reused in the next container. This affects
 /// both the server and the clone recipient.
 #[tokio::test(flavor = "multi_thread")]
 async fn stale_socket_lock_does_not_block_startup() {
-    let cluster = Cluster::start_empty(2).await;
-    cluster.bootstrap().await;
+    let cluster = Cluster::start_bootstrapped(2).await;
     cluster.kill_mysqld(0).await;
     let lock = cluster.instances[0].path("run/mysqld.sock.lock");
     assert!(lock.exists(), "it was killed");
@@ -20,9 +19,7 @@ async fn stale_socket_lock_does_not_block_startup() {
     cluster.execute(0, Command::SemiSync { k: 0 }).await;
     let lock = cluster.instances[1].path("run/recipient.sock.lock");
     std::fs::write(&lock, &live_pid).unwrap();
-    let donor = cluster.endpoint(0).await;
-    let begun = cluster.send(1, Command::Clone { donor }).await;
-    assert_eq!(begun.outcome, CommandOutcome::Started);
+    cluster.start_clone(1, 0).await;
     cluster.join(1, 0).await;
 }
 
@@ -33,22 +30,7 @@ async fn invalid_config_counts_failed_starts_without_looping() {
     cluster.instances[0].append_to_my_cnf("no_such_variable=1");
     for attempt in 1..=2 {
         cluster.execute(0, Command::Boot).await;
-        let state = cluster
-            .wait_for_state(0, "failed start", |state| match &state.mysqld {
-                MysqldState::Gated {
-                    last_exit: Some(exit),
-                } => exit.failed_starts == attempt,
-                MysqldState::Gated { last_exit: None }
-                | MysqldState::Starting
-                | MysqldState::Running { .. } => false,
-            })
-            .await;
-        let MysqldState::Gated {
-            last_exit: Some(exit),
-        } = state.mysqld
-        else {
-            panic!("just seen")
-        };
+        let exit = cluster.wait_for_failed_start(0, attempt).await;
         assert!(
             exit.message
                 .as_ref()
@@ -79,9 +61,7 @@ async fn a_failed_initialization_reports_its_first_error() {
             job.is_some_and(|job| job.stage == format!("waiting to retry after: {message}"))
         })
         .await;
-    let state = cluster
-        .wait_for_state(0, "its end", |state| state.job.is_none())
-        .await;
+    let state = cluster.wait_for_job_end(0).await;
     assert_eq!(state.job_failure, None);
 }
 
@@ -121,11 +101,7 @@ async fn restarts_with_last_working_config() {
     cluster.instances[0].signal_agent(Signal::SIGKILL);
     cluster.instances[0].wait_for_agent_exit().await;
     cluster.instances[0].start();
-    cluster
-        .wait_for_state(0, "data", |state| {
-            matches!(state.volume, VolumeState::Data { .. })
-        })
-        .await;
+    cluster.wait_for_data(0).await;
     cluster.boot(0).await;
 }
 
@@ -144,24 +120,12 @@ async fn unlisted_peer_stays_locked_out_after_restart() {
     assert!(replica.executed.contains(&cluster.server(0).await.executed));
     cluster.increment_version();
     cluster.execute(0, Command::Peers).await;
-    let attached = |server: &wire::ServerState| {
-        server
-            .replication
-            .as_ref()
-            .is_some_and(|r| r.receiver == ReceiverState::Yes)
-    };
-    cluster
-        .wait_for_server(1, "receiver attached", attached)
-        .await;
+    cluster.wait_for_receiver(1).await;
     // The peer list changes while mysqld is stopped, and the init file applies it.
     cluster.increment_version();
     cluster.execute_without_peers(0, Command::Kill).await;
     cluster.execute_without_peers(0, Command::Boot).await;
-    cluster
-        .wait_for_state(0, "answer", |state| {
-            matches!(state.mysqld, MysqldState::Running { .. })
-        })
-        .await;
+    cluster.wait_until_running(0).await;
     let replica = cluster
         .wait_for_server(1, "locked out", |server| {
             let error = server
@@ -175,49 +139,28 @@ async fn unlisted_peer_stays_locked_out_after_restart() {
     // Unlock the account on a running, read-only server (section 14).
     cluster.increment_version();
     let before = cluster.server(0).await;
-    let state = cluster.execute(0, Command::Peers).await;
-    let MysqldState::Running { server } = state.mysqld else {
-        panic!("runs")
-    };
+    let server = cluster.query_server(0).await;
     assert_eq!(
         server.executed, before.executed,
         "account statements are not binlogged"
     );
     assert!(server.read_only && server.offline);
-    cluster
-        .wait_for_server(1, "receiver attached", attached)
-        .await;
+    cluster.wait_for_receiver(1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clone_of_a_replica_does_not_inherit_its_source() {
-    let cluster = Cluster::start_empty(3).await;
-    cluster.bootstrap().await;
-    let clone = |donor| Command::Clone { donor };
-    assert_eq!(
-        cluster
-            .send(1, clone(cluster.endpoint(0).await))
-            .await
-            .outcome,
-        CommandOutcome::Started
-    );
+    let cluster = Cluster::start_bootstrapped(3).await;
+    cluster.start_clone(1, 0).await;
     cluster.join(1, 0).await;
-    assert_eq!(
-        cluster
-            .send(2, clone(cluster.endpoint(1).await))
-            .await
-            .outcome,
-        CommandOutcome::Started
-    );
+    cluster.start_clone(2, 1).await;
     cluster
         .wait_for_state(2, "cloned data", |state| {
             matches!(state.volume, VolumeState::Data { .. }) && state.job.is_none()
         })
         .await;
     let state = cluster.boot(2).await;
-    let MysqldState::Running { server } = state.mysqld else {
-        panic!("runs")
-    };
+    let server = server_of(&state);
     assert_eq!(server.replication, None);
     assert!(
         server.executed.is_empty(),
@@ -242,7 +185,7 @@ async fn login_requires_password_or_peer_certificate() {
         assert!(login.is_err(), "{user} logged in without anything");
     }
     let mut client = instance.client().await.unwrap();
-    let grants: Vec<String> = client.query("SHOW GRANTS").await.unwrap();
+    let grants: Vec<String> = client.rows("SHOW GRANTS").await;
     assert_eq!(grants.len(), 2, "{grants:?}");
     assert!(
         grants
@@ -255,40 +198,29 @@ async fn login_requires_password_or_peer_certificate() {
 #[tokio::test(flavor = "multi_thread")]
 async fn on_disk_gtids_match_executed_gtids() {
     let cluster = Cluster::start_writable(2).await;
-    let mut client = cluster.instances[0].client().await.unwrap();
+    let mut client = cluster.app(0).await;
     client
-        .query_drop("CREATE TABLE w (id INT PRIMARY KEY, t MEDIUMTEXT)")
-        .await
-        .unwrap();
+        .run("CREATE TABLE w (id INT PRIMARY KEY, t MEDIUMTEXT)")
+        .await;
     for id in 0..5 {
         client
-            .query_drop(format!("INSERT INTO w VALUES ({id}, REPEAT('x', 200000))"))
-            .await
-            .unwrap();
+            .run(format!("INSERT INTO w VALUES ({id}, REPEAT('x', 200000))"))
+            .await;
     }
-    client.query_drop("XA START 'a'").await.unwrap();
-    client
-        .query_drop("INSERT INTO w VALUES (100, '')")
-        .await
-        .unwrap();
-    client.query_drop("XA END 'a'").await.unwrap();
-    client.query_drop("XA PREPARE 'a'").await.unwrap();
-    client.query_drop("XA COMMIT 'a'").await.unwrap();
-    client.query_drop("TRUNCATE TABLE w").await.unwrap();
+    client.run("XA START 'a'").await;
+    client.run("INSERT INTO w VALUES (100, '')").await;
+    client.run("XA END 'a'").await;
+    client.run("XA PREPARE 'a'").await;
+    client.run("XA COMMIT 'a'").await;
+    client.run("TRUNCATE TABLE w").await;
     // Every command triggers a poll of the server.
     cluster.execute(0, Command::Peers).await;
     let executed = cluster.server(0).await.executed;
-    let replica = cluster
-        .wait_for_server(1, "everything", |server| {
-            server.executed.contains(&executed)
-        })
-        .await;
+    let replica = cluster.wait_for_executed(1, &executed).await;
     for ordinal in [0, 1] {
         let server = cluster.server(ordinal).await;
         let state = cluster.execute(ordinal, Command::Kill).await;
-        let VolumeState::Data { on_disk } = state.volume else {
-            panic!("{:?}", state.volume)
-        };
+        let on_disk = data_of(&state);
         // Also check the clone, whose binlogs lack the cloned transactions.
         let held = on_disk.binlog.union(&on_disk.relay);
         assert_eq!(held, server.executed);
@@ -298,9 +230,7 @@ async fn on_disk_gtids_match_executed_gtids() {
     // A clean shutdown adds a second file and a Stop event.
     cluster.boot(0).await;
     let state = cluster.stop(0).await;
-    let VolumeState::Data { on_disk } = state.volume else {
-        panic!("{:?}", state.volume)
-    };
+    let on_disk = data_of(&state);
     assert_eq!(on_disk.binlog, executed);
     assert_eq!(on_disk.last_binlogs.len(), 2);
     assert!(on_disk.last_binlogs[1].stopped);
@@ -311,26 +241,14 @@ async fn on_disk_gtids_match_executed_gtids() {
 async fn renewing_uuid_keeps_data() {
     let cluster = Cluster::start_writable(2).await;
     let before = cluster.state(1).await;
-    let (old, executed) = match &before.mysqld {
-        MysqldState::Running { server } => (server.uuid, server.executed.clone()),
-        MysqldState::Gated { .. } | MysqldState::Starting => panic!("{before:?}"),
-    };
+    let server = server_of(&before);
+    let (old, executed) = (server.uuid, server.executed);
     let reply = cluster.send(1, Command::RenewUuid).await;
-    assert!(
-        matches!(reply.outcome, CommandOutcome::Refused { .. }),
-        "while mysqld runs: {:?}",
-        reply.outcome
-    );
+    assert_refused(&reply.outcome);
     cluster.stop(1).await;
     cluster.execute(1, Command::RenewUuid).await;
-    let after = cluster
-        .wait_for_state(1, "another server", |state| {
-            matches!(&state.mysqld, MysqldState::Running { .. })
-        })
-        .await;
-    let MysqldState::Running { server } = &after.mysqld else {
-        panic!("just seen")
-    };
+    let after = cluster.wait_until_running(1).await;
+    let server = server_of(&after);
     assert_ne!(server.uuid, old);
     assert!(server.executed.contains(&executed), "{server:?}");
     assert!(server.read_only && server.offline);
@@ -350,11 +268,7 @@ async fn retries_unreadable_volume() {
         })
         .await;
     std::fs::rename(&away, &index).unwrap();
-    cluster
-        .wait_for_state(0, "its data", |state| {
-            matches!(state.volume, VolumeState::Data { .. })
-        })
-        .await;
+    cluster.wait_for_data(0).await;
     cluster.boot(0).await;
 }
 
@@ -374,9 +288,5 @@ async fn retries_unreadable_record() {
         })
         .await;
     std::fs::write(&record, whole).unwrap();
-    cluster
-        .wait_for_state(0, "its data", |state| {
-            matches!(state.volume, VolumeState::Data { .. })
-        })
-        .await;
+    cluster.wait_for_data(0).await;
 }

@@ -2,17 +2,17 @@
 
 use std::time::Instant;
 
-use mysql_async::{Conn, prelude::Queryable};
+use mysql_async::Conn;
 use wire::{Command, MysqldState, ReceiverState, ServerState};
 
-use crate::tier::{Cluster, WAIT_TIMEOUT, instance::WatchStream};
+use crate::tier::{Cluster, WAIT_TIMEOUT, instance::WatchStream, sql::Sql};
 
 /// The number of full observations and of probes so far.
 async fn count_polls(admin: &mut Conn) -> (u64, u64) {
     let query = "SELECT SUM(IF(digest_text LIKE 'SHOW GLOBAL STATUS%', count_star, 0)), \
          SUM(IF(digest_text LIKE 'SELECT `CONCAT_WS`%', count_star, 0)) \
          FROM performance_schema.events_statements_summary_by_digest";
-    admin.query_first(query).await.unwrap().unwrap()
+    admin.value(query).await
 }
 
 /// Waits for three consecutive probes without a full observation.
@@ -56,12 +56,8 @@ async fn idle_agents_only_probe_and_still_stream_changes() {
     let (mut primary, mut admin) = wait_until_idle(&cluster, 0).await;
 
     let create = "CREATE TABLE shop.w (id BIGINT PRIMARY KEY)";
-    admin.query_drop(create).await.unwrap();
-    let executed: String = admin
-        .query_first("SELECT @@global.gtid_executed")
-        .await
-        .unwrap()
-        .unwrap();
+    admin.run(create).await;
+    let executed: String = admin.value("SELECT @@global.gtid_executed").await;
     let executed: gtid::GtidSet = executed.parse().unwrap();
     for stream in [&mut primary, &mut replica] {
         wait_for_frame(stream, |server| server.executed == executed).await;
@@ -69,7 +65,7 @@ async fn idle_agents_only_probe_and_still_stream_changes() {
 
     let (mut primary, mut admin) = wait_until_idle(&cluster, 0).await;
     let disable = "SET GLOBAL rpl_semi_sync_source_enabled=OFF";
-    admin.query_drop(disable).await.unwrap();
+    admin.run(disable).await;
     wait_for_frame(&mut primary, |server| !server.semi_sync.enabled).await;
     let epoch = cluster.record_version().epoch;
     cluster

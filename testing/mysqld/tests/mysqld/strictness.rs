@@ -3,24 +3,24 @@
 
 use std::time::Duration;
 
-use crate::tier::Cluster;
+use crate::tier::{Cluster, sql::Sql};
 use mysql_async::{Conn, prelude::Queryable};
 use tokio::time::timeout;
-use wire::{Command, ReceiverState, ServerState};
+use wire::{Command, ServerState};
 
 /// Turns instance 2 into a manually configured external replica with its own account.
 async fn cluster_with_external_replica() -> (Cluster, Conn) {
     let cluster = Cluster::start_writable(3).await;
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
+    let mut admin = cluster.admin(0).await;
     for statement in [
         "CREATE TABLE shop.w (id BIGINT PRIMARY KEY)",
         "CREATE USER repl@'%' IDENTIFIED BY 'repl'",
         "GRANT REPLICATION SLAVE ON *.* TO repl@'%'",
     ] {
-        admin.query_drop(statement).await.unwrap();
+        admin.run(statement).await;
     }
     cluster.execute(2, Command::Fence).await;
-    let mut outsider = cluster.instances[2].admin_client().await.unwrap();
+    let mut outsider = cluster.admin(2).await;
     let follow = format!(
         "CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1', SOURCE_PORT={}, \
          SOURCE_USER='repl', SOURCE_PASSWORD='repl', SOURCE_CONNECT_RETRY=1, \
@@ -28,14 +28,9 @@ async fn cluster_with_external_replica() -> (Cluster, Conn) {
         cluster.instances[0].mysql_port
     );
     for statement in ["STOP REPLICA", &follow, "START REPLICA"] {
-        outsider.query_drop(statement).await.unwrap();
+        outsider.run(statement).await;
     }
     (cluster, outsider)
-}
-
-fn is_receiver_connected(server: &ServerState) -> bool {
-    let replication = server.replication.as_ref();
-    replication.is_some_and(|replication| replication.receiver == ReceiverState::Yes)
 }
 
 fn reports_external_account(server: &ServerState) -> bool {
@@ -45,14 +40,11 @@ fn reports_external_account(server: &ServerState) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn external_replica_may_replicate_but_not_acknowledge() {
     let (cluster, mut outsider) = cluster_with_external_replica().await;
-    cluster
-        .wait_for_server(2, "attached", is_receiver_connected)
-        .await;
-    let mut client = cluster.instances[0].client().await.unwrap();
-    client.query_drop("INSERT INTO w VALUES (1)").await.unwrap();
+    cluster.wait_for_receiver(2).await;
+    let mut client = cluster.app(0).await;
+    client.run("INSERT INTO w VALUES (1)").await;
     let written = cluster.query_server(0).await.executed;
-    let has_it = |server: &ServerState| server.executed.contains(&written);
-    cluster.wait_for_server(2, "the row", has_it).await;
+    cluster.wait_for_executed(2, &written).await;
     let state = cluster.state(0).await;
     assert_eq!(state.not_strict, Vec::<u64>::new(), "it only follows");
 
@@ -61,7 +53,7 @@ async fn external_replica_may_replicate_but_not_acknowledge() {
         "STOP REPLICA IO_THREAD",
         "START REPLICA IO_THREAD",
     ] {
-        outsider.query_drop(statement).await.unwrap();
+        outsider.run(statement).await;
     }
     cluster
         .wait_for_server(
@@ -76,9 +68,7 @@ async fn external_replica_may_replicate_but_not_acknowledge() {
     cluster.execute(1, Command::Fence).await;
     let mut waits =
         tokio::spawn(async move { client.query_drop("INSERT INTO w VALUES (2)").await });
-    cluster
-        .wait_for_server(0, "a commit that waits", |s| s.semi_sync.waiting > 0)
-        .await;
+    cluster.wait_for_blocked_commit(0).await;
     // It reconnects once a second.
     let answer = timeout(Duration::from_secs(3), &mut waits).await;
     assert!(answer.is_err(), "an OK that no instance knows of");
@@ -91,14 +81,12 @@ async fn external_replica_may_replicate_but_not_acknowledge() {
         "SET GLOBAL rpl_semi_sync_replica_enabled=OFF",
         "START REPLICA IO_THREAD",
     ] {
-        outsider.query_drop(statement).await.unwrap();
+        outsider.run(statement).await;
     }
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
+    let mut admin = cluster.admin(0).await;
     let unlock = "ALTER USER repl@'%' ACCOUNT UNLOCK";
-    admin.query_drop(unlock).await.unwrap();
-    cluster
-        .wait_for_server(2, "attached again", is_receiver_connected)
-        .await;
+    admin.run(unlock).await;
+    cluster.wait_for_receiver(2).await;
     let is_over = |server: &ServerState| !reports_external_account(server);
     cluster.wait_for_server(0, "nothing to tell", is_over).await;
 }
@@ -117,21 +105,17 @@ async fn external_replica_cannot_acknowledge_after_promotion() {
         &move_on,
         "START REPLICA",
     ] {
-        outsider.query_drop(statement).await.unwrap();
+        outsider.run(statement).await;
     }
-    cluster
-        .wait_for_server(2, "attached", is_receiver_connected)
-        .await;
+    cluster.wait_for_receiver(2).await;
     cluster.kill_mysqld(0).await;
     cluster.increment_epoch();
     cluster.promote(1, 1).await;
     cluster.enable_writes(1, 1).await;
-    let mut client = cluster.instances[1].client().await.unwrap();
+    let mut client = cluster.app(1).await;
     let mut waits =
         tokio::spawn(async move { client.query_drop("INSERT INTO w VALUES (1)").await });
-    cluster
-        .wait_for_server(1, "a commit that waits", |s| s.semi_sync.waiting > 0)
-        .await;
+    cluster.wait_for_blocked_commit(1).await;
     let answer = timeout(Duration::from_secs(2), &mut waits).await;
     assert!(answer.is_err(), "an OK that no instance knows of");
 }
@@ -145,9 +129,9 @@ async fn only_manually_lowered_ack_count_marks_epoch_not_strict() {
         let state = cluster.execute(0, Command::Peers).await;
         assert_eq!(state.not_strict, Vec::<u64>::new(), "k={k} was ordered");
     }
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
+    let mut admin = cluster.admin(0).await;
     let lower = "SET GLOBAL rpl_semi_sync_source_wait_for_replica_count=1";
-    admin.query_drop(lower).await.unwrap();
+    admin.run(lower).await;
     let epoch = cluster.record_version().epoch;
     cluster
         .wait_for_state(0, "the mark", |state| state.not_strict == [epoch])

@@ -1,8 +1,6 @@
 //! The agent's SQL works under user settings that change the semantics of statements.
 
-use crate::fence_at_source::is_locked_out;
-use crate::tier::Cluster;
-use mysql_async::prelude::Queryable;
+use crate::tier::{Cluster, commands::freeze_command, sql::Sql};
 use wire::Command;
 
 /// Each is the default of every new session.
@@ -36,16 +34,9 @@ async fn fencing_and_switchover_work_with_unusual_settings() {
         cluster.server(0).await.unlocked_peers,
         Some(cluster.peer_names(&[1]))
     );
-    cluster
-        .wait_for_server(2, "locked out", is_locked_out)
-        .await;
+    cluster.wait_until_locked_out(2).await;
     cluster.increment_epoch();
-    let freeze = Command::Freeze {
-        id: "s1".to_owned(),
-        wait_milliseconds: 3000,
-        target: None,
-    };
-    cluster.execute(0, freeze).await;
+    cluster.execute(0, freeze_command("s1", 3000)).await;
     cluster.increment_epoch();
     cluster.promote(1, 1).await;
     cluster.attach(0, 1).await;
@@ -72,9 +63,9 @@ async fn source_fencing_fails_without_performance_schema() {
 #[tokio::test(flavor = "multi_thread")]
 async fn password_validation_does_not_block_replication_accounts() {
     let cluster = Cluster::start_writable(2).await;
-    let mut hand = cluster.instances[0].admin_client().await.unwrap();
+    let mut hand = cluster.admin(0).await;
     let install = "INSTALL COMPONENT 'file://component_validate_password'";
-    hand.query_drop(install).await.unwrap();
+    hand.run(install).await;
     cluster.increment_version();
     cluster.execute_with_peers(0, &[], Command::Peers).await;
     cluster.execute_with_peers(0, &[1], Command::Peers).await;

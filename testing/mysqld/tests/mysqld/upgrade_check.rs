@@ -1,10 +1,9 @@
 //! The upgrade check on MySQL 8.4, whichever version the other tests use.
 
-use mysql_async::prelude::Queryable;
+use wire::Command;
 use wire::upgrade_check::{PATH, Request, Response};
-use wire::{Command, VolumeState};
 
-use crate::tier::Cluster;
+use crate::tier::{Cluster, sql::Sql};
 
 /// Resembles every breakage, but works on 9.7.
 const HARMLESS: &[&str] = &[
@@ -62,8 +61,7 @@ async fn start_8_4(statements: &[&str]) -> Cluster {
     let mut cluster = Cluster::start_empty(1).await;
     cluster.instances[0].append_to_my_cnf("loose_mysql_native_password = ON");
     switch_mysql(&mut cluster, "KATAZUKE_MYSQL_8_4_ROOT");
-    let is_empty = |state: &wire::AgentState| state.volume == VolumeState::Empty;
-    cluster.wait_for_state(0, "empty volume", is_empty).await;
+    cluster.wait_for_empty_volume(0).await;
     cluster.bootstrap().await;
     cluster.execute(0, Command::Open { k: 0 }).await;
     cluster.execute(0, Command::EnsureApp).await;
@@ -73,10 +71,9 @@ async fn start_8_4(statements: &[&str]) -> Cluster {
 }
 
 async fn execute(cluster: &Cluster, statements: &[&str]) {
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
+    let mut admin = cluster.admin(0).await;
     for statement in statements {
-        let result = admin.query_drop(*statement).await;
-        result.unwrap_or_else(|error| panic!("{statement}: {error}"));
+        admin.run_verbatim(statement).await;
     }
 }
 
@@ -86,8 +83,7 @@ async fn check(cluster: &Cluster, my_cnf: &str) -> Vec<String> {
     let target = "9.7".to_owned();
     let my_cnf = my_cnf.to_owned();
     let body = serde_json::to_vec(&Request { target, my_cnf }).unwrap();
-    let (status, body) = instance.post(&instance.operator, PATH, body).await.unwrap();
-    assert_eq!(status, 200, "{}", String::from_utf8_lossy(&body));
+    let body = instance.call(PATH, body).await;
     let response: Response = serde_json::from_slice(&body).unwrap();
     let problems = response.problems.iter();
     problems.map(|problem| problem.names.join(", ")).collect()
@@ -128,14 +124,13 @@ async fn harmless_schema_passes_and_works_after_the_upgrade() {
 
     cluster.stop(0).await;
     switch_mysql(&mut cluster, "KATAZUKE_MYSQL_9_7_ROOT");
-    let has_data = |state: &wire::AgentState| matches!(state.volume, VolumeState::Data { .. });
-    cluster.wait_for_state(0, "data", has_data).await;
+    cluster.wait_for_data(0).await;
     cluster.boot(0).await;
     assert!(cluster.server(0).await.version.starts_with("9.7."));
     cluster.promote(0, 0).await;
     cluster.enable_writes(0, 0).await;
     execute(&cluster, &["XA COMMIT 'x'", "CALL ok.p(1)"]).await;
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
-    let row = admin.query_first("SELECT v.external, a, b FROM ok.v").await;
-    assert_eq!(row.unwrap(), Some((1, 7, 7)));
+    let mut admin = cluster.admin(0).await;
+    let row: (u32, u32, u32) = admin.value("SELECT v.external, a, b FROM ok.v").await;
+    assert_eq!(row, (1, 7, 7));
 }

@@ -1,9 +1,9 @@
 //! Warming a replica's buffer pool with the primary's hot pages.
 
-use mysql_async::{Conn, prelude::Queryable};
-use wire::{Command, CommandOutcome, Warmup};
+use mysql_async::Conn;
+use wire::{Command, Warmup};
 
-use crate::tier::Cluster;
+use crate::tier::{Cluster, sql::Sql};
 
 const HOT_TABLE: &str = "shop.`h``ot' é`";
 
@@ -14,7 +14,7 @@ async fn loads_hot_pages_by_tablespace_name_and_finishes_without_the_primary() {
         "innodb_buffer_pool_size=128M",
     ];
     let mut cluster = Cluster::start_writable_with(2, &settings).await;
-    let mut primary = cluster.instances[0].admin_client().await.unwrap();
+    let mut primary = cluster.admin(0).await;
     // The unlogged table shifts the primary's tablespace IDs. The hot table needs two batches.
     let create = format!(
         "SET sql_log_bin = 0; CREATE TABLE shop.unlogged (id INT PRIMARY KEY); SET sql_log_bin = 1;
@@ -24,21 +24,17 @@ async fn loads_hot_pages_by_tablespace_name_and_finishes_without_the_primary() {
          WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers LIMIT 5000)
          SELECT n, REPEAT('x', 7000) FROM numbers"
     );
-    primary.query_drop(create).await.unwrap();
+    primary.run_verbatim(create).await;
     let executed = cluster.query_server(0).await.executed;
-    cluster
-        .wait_for_server(1, "the table", |server| server.executed.contains(&executed))
-        .await;
+    cluster.wait_for_executed(1, &executed).await;
     let command = Command::Warm {
         source: cluster.endpoint(0).await,
     };
 
     restart_replica(&cluster).await;
     let warm = warm_and_count_reads(&cluster, &command).await;
-    let percent = primary
-        .query_first("SELECT @@innodb_buffer_pool_dump_pct")
-        .await;
-    assert_eq!(percent.unwrap(), Some(25));
+    let percent: u32 = primary.value("SELECT @@innodb_buffer_pool_dump_pct").await;
+    assert_eq!(percent, 25);
 
     restart_replica(&cluster).await;
     cluster.instances[0].kill_agent();
@@ -60,25 +56,20 @@ async fn restart_replica(cluster: &Cluster) {
 
 /// Returns the number of pages that a scan of the hot table reads from disk after the command.
 async fn warm_and_count_reads(cluster: &Cluster, command: &Command) -> u64 {
-    assert_eq!(
-        cluster.send(1, command.clone()).await.outcome,
-        CommandOutcome::Started
-    );
+    cluster.start_job(1, command.clone()).await;
     cluster
         .wait_for_server(1, "the end of the warm-up", |server| {
             server.warmup == Some(Warmup::Done)
         })
         .await;
     cluster.execute(1, command.clone()).await;
-    let mut replica = cluster.instances[1].admin_client().await.unwrap();
+    let mut replica = cluster.admin(1).await;
     let before = pages_read(&mut replica).await;
     let scan = format!("SELECT SUM(LENGTH(note)) FROM {HOT_TABLE}");
-    replica.query_drop(scan).await.unwrap();
+    replica.run(scan).await;
     pages_read(&mut replica).await - before
 }
 
 async fn pages_read(session: &mut Conn) -> u64 {
-    let row = session.query_first("SHOW GLOBAL STATUS LIKE 'Innodb_pages_read'");
-    let (_, pages): (String, u64) = row.await.unwrap().unwrap();
-    pages
+    session.global_status("Innodb_pages_read").await
 }

@@ -4,23 +4,20 @@ use std::{fs, os::unix::fs::symlink};
 
 use wire::{Command, source::SOURCE_CHANNEL};
 
-use super::{assert_contains, insert, restored_rows, select, start_archiving, time_now};
-use crate::no_op_transactions::{run_as_admin, wait_until_applied};
-use crate::tier::{Cluster, backup::wait_until};
+use super::{assert_contains, insert, restored_rows, start_archiving, time_now};
+use crate::tier::Cluster;
+use crate::tier::sql::{Sql, run_as_admin};
+use crate::tier::wait::{wait_until, wait_until_applied};
 
 async fn purge_binlogs(cluster: &Cluster, ordinal: usize) {
     run_as_admin(cluster, ordinal, "FLUSH LOCAL BINARY LOGS").await;
     let executed = cluster.query_server(ordinal).await.executed.to_string();
     // mysqld keeps a file until its dump threads have left it.
     wait_until("purged binlogs", async || {
-        use mysql_async::prelude::Queryable;
-        let mut client = cluster.instances[ordinal].admin_client().await.unwrap();
-        client
-            .query_drop("PURGE BINARY LOGS BEFORE '2037-01-01'")
-            .await
-            .unwrap();
+        let mut client = cluster.admin(ordinal).await;
+        client.run("PURGE BINARY LOGS BEFORE '2037-01-01'").await;
         let query = format!("SELECT GTID_SUBSET('{executed}', @@gtid_purged)");
-        client.query_first(query).await.unwrap() == Some(true)
+        client.value(query).await
     })
     .await;
 }
@@ -156,7 +153,7 @@ async fn a_broken_stream_is_reopened_without_reading_the_store() {
     insert(&cluster, 0, 1).await;
     archiver.wait_for_round().await;
     let dump = "SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'";
-    let id = select::<u64>(&cluster, dump).await[0];
+    let id = cluster.rows::<u64>(0, dump).await[0];
     run_as_admin(&cluster, 0, &format!("KILL {id}")).await;
     insert(&cluster, 0, 2).await;
     let executed = cluster.query_server(0).await.executed;

@@ -5,8 +5,7 @@ use std::{fs, path::Path};
 use backup::Progress;
 
 use super::{assert_contains, insert, restored_rows, start_archiving, time_now};
-use crate::no_op_transactions::{run_as_admin, wait_until_applied};
-use crate::tier::backup::Backups;
+use crate::tier::{backup::Backups, sql::run_as_admin, wait::wait_until_applied};
 
 const EXPIRE_ALL: &str = "--keep-for-seconds=0";
 

@@ -1,12 +1,11 @@
 //! What a restored cluster contains, and that it works as a cluster.
 
-use wire::{Command, CommandOutcome};
+use wire::Command;
 
-use super::{archive, assert_contains, insert, select, start_archiving};
-use crate::no_op_transactions::{run_as_admin, wait_until_applied};
-use crate::tier::Cluster;
-use crate::tier::backup::{Backups, start_agent, unstarted_cluster, wait_until};
-use crate::tier::instance::Instance;
+use super::{archive, assert_contains, insert, start_archiving};
+use crate::tier::backup::{Backups, start_agent, unstarted_cluster};
+use crate::tier::wait::{wait_until, wait_until_applied};
+use crate::tier::{Cluster, sql::run_as_admin};
 
 const BEFORE_BACKUP: &str = "CREATE DATABASE `o'ther`; CREATE TABLE `o'ther`.t (id INT PRIMARY KEY); \
     CREATE TABLE shop.cache (id INT PRIMARY KEY, v INT) ENGINE=MEMORY; \
@@ -39,7 +38,7 @@ async fn a_restored_cluster_has_every_kind_of_object_and_gets_replicas_and_its_o
     archiver.stop().await;
     assert!(backups.objects().join("large").is_dir());
     let digest = "SELECT SHA2(content, 256) FROM shop.large WHERE LENGTH(content) > 17000000";
-    let expected: Vec<String> = select(&source, digest).await;
+    let expected: Vec<String> = source.rows(0, digest).await;
     assert_eq!(expected.len(), 1);
     drop(source);
 
@@ -51,19 +50,19 @@ async fn a_restored_cluster_has_every_kind_of_object_and_gets_replicas_and_its_o
         &warnings,
         &["disabled: `shop`.`né`", "hold locks: 0x6F70656E"],
     );
-    assert_eq!(select::<String>(&cluster, digest).await, expected);
+    assert_eq!(cluster.rows::<String>(0, digest).await, expected);
     assert_eq!(
-        select::<u64>(&cluster, "SELECT id FROM shop.w").await,
+        cluster.rows::<u64>(0, "SELECT id FROM shop.w").await,
         [1, 2]
     );
     assert_eq!(
-        select::<String>(&cluster, "SHOW DATABASES LIKE 'o%'").await,
+        cluster.rows::<String>(0, "SHOW DATABASES LIKE 'o%'").await,
         [""; 0]
     );
     let events = "SELECT CONCAT(status, ' ', definer) FROM information_schema.events";
-    assert_eq!(select::<String>(&cluster, events).await, ["DISABLED app@%"]);
+    assert_eq!(cluster.rows::<String>(0, events).await, ["DISABLED app@%"]);
     let users = "SELECT user FROM mysql.user WHERE user IN ('report', 'katazuke_temporary')";
-    assert_eq!(select::<String>(&cluster, users).await, ["report"]);
+    assert_eq!(cluster.rows::<String>(0, users).await, ["report"]);
 
     run_as_admin(&cluster, 0, "XA ROLLBACK 'open'").await;
     add_replica(&mut cluster).await;
@@ -98,8 +97,7 @@ async fn kept_events_have_the_status_that_they_had_on_the_source() {
     let has_table = "SELECT 1 FROM information_schema.tables WHERE table_name='katazuke_events'";
     let recorded = "SELECT COUNT(*) FROM mysql.katazuke_events";
     wait_until("the agent to record the events", async || {
-        select::<u8>(&source, has_table).await == [1]
-            && select::<u8>(&source, recorded).await == [3]
+        source.rows::<u8>(0, has_table).await == [1] && source.rows::<u8>(0, recorded).await == [3]
     })
     .await;
     archiver.stop().await;
@@ -110,20 +108,15 @@ async fn kept_events_have_the_status_that_they_had_on_the_source() {
     let enabled =
         "SELECT event_name FROM information_schema.events WHERE status='ENABLED' ORDER BY 1";
     wait_until("the events to be enabled", async || {
-        select::<String>(&cluster, enabled).await == ["copied", "replayed"]
+        cluster.rows::<String>(0, enabled).await == ["copied", "replayed"]
     })
     .await;
 }
 
 async fn add_replica(cluster: &mut Cluster) {
-    let instance = Instance::new(cluster.directory.path(), cluster.ca(), 1);
-    cluster.instances.push(instance);
+    cluster.add_instance();
     start_agent(cluster, 1).await;
-    cluster.increment_version();
-    cluster.execute(0, Command::Peers).await;
-    let donor = cluster.endpoint(0).await;
-    cluster.send(1, Command::Clone { donor }).await;
-    cluster.join(1, 0).await;
+    cluster.provision_replica(1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -138,10 +131,7 @@ async fn a_cluster_that_expects_a_restore_is_not_initialized_empty() {
         &["no backup of cluster db/shop"],
     );
     start_agent(&mut cluster, 0).await;
-    assert_eq!(
-        cluster.send(0, Command::Initialise).await.outcome,
-        CommandOutcome::Started
-    );
+    cluster.start_job(0, Command::Initialise).await;
     let state = cluster
         .wait_for_state(0, "a failure", |it| it.job_failure.is_some())
         .await;

@@ -1,15 +1,13 @@
 //! The archive of a cluster that becomes a standby.
 
 use jiff::Timestamp;
-use mysql_async::prelude::Queryable;
 use wire::demotion::PeerRole;
 use wire::source::{SOURCE_CHANNEL, SOURCE_CONFIG_FILE};
 use wire::{Command, ServerState, backup::SUPERSEDED_LOCK};
 
 use super::{assert_contains, insert, restored_rows, start_archiving, time_now};
-use crate::no_op_transactions::run_as_admin;
-use crate::tier::Cluster;
-use crate::tier::backup::wait_until;
+use crate::tier::sql::{Sql, run_as_admin};
+use crate::tier::{Cluster, wait::wait_until};
 
 /// Logs a transaction as the applier would log the peer's.
 fn peer_insert(id: u64, committed_at: Timestamp) -> String {
@@ -39,12 +37,12 @@ async fn a_time_at_which_both_regions_were_writable_is_refused() {
         cluster.instances[0].mysql_port
     );
     run_as_admin(&cluster, 0, &channel).await;
-    let mut agent = cluster.instances[0].admin_client().await.unwrap();
+    let mut agent = cluster.admin(0).await;
     for call in [
         format!("GET_LOCK('{SUPERSEDED_LOCK}', 0)"),
         "RELEASE_ALL_LOCKS()".to_owned(),
     ] {
-        agent.query_drop(format!("DO {call}")).await.unwrap();
+        agent.run(format!("DO {call}")).await;
         archiver.wait_for_round().await;
         for target in [&[][..], &[during.as_str()]] {
             let refusal = backups.failed_restore(target).await;
@@ -96,12 +94,9 @@ async fn a_returned_region_that_sees_its_writable_peer_refuses_restores() {
 
     // Removing `spec.source` chooses this history.
     std::fs::remove_file(east.instances[0].path("tls").join(SOURCE_CONFIG_FILE)).unwrap();
-    let mut admin = east.instances[0].admin_client().await.unwrap();
+    let mut admin = east.admin(0).await;
     let is_free = format!("SELECT IS_FREE_LOCK('{SUPERSEDED_LOCK}')");
-    wait_until("the end of the mark", async || {
-        admin.query_first(&is_free).await.unwrap() == Some(true)
-    })
-    .await;
+    wait_until("the end of the mark", async || admin.value(&is_free).await).await;
     archiver.wait_for_round().await;
     assert_eq!(restored_rows(&backups, &[]).await, [1, 2]);
 }

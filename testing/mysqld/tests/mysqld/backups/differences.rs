@@ -1,26 +1,23 @@
 //! Backups and restores around a statement that the binary log does not reproduce.
 
-use mysql_async::prelude::Queryable;
 use wire::backup::{DifferenceCause, InstanceDifference, RESTORE_INEXACT};
 
-use super::{assert_contains, select, start_archiving, time_now};
-use crate::no_op_transactions::{run_as_admin, wait_until_applied};
-use crate::tier::{
-    Cluster,
-    backup::{Archiver, Backups},
-};
+use super::{assert_contains, start_archiving, time_now};
+use crate::tier::backup::{Archiver, Backups};
+use crate::tier::sql::{Sql, run_as_admin};
+use crate::tier::{Cluster, wait::wait_until_applied};
 
 const ROWS: &str = "SELECT v FROM shop.k ORDER BY v";
 
 async fn executed(cluster: &Cluster) -> gtid::GtidSet {
-    let rows: Vec<String> = select(cluster, "SELECT @@global.gtid_executed").await;
+    let rows: Vec<String> = cluster.rows(0, "SELECT @@global.gtid_executed").await;
     rows[0].parse().unwrap()
 }
 
 /// Returns the rows and the warnings.
 async fn restore(backups: &Backups, arguments: &[&str]) -> (String, String) {
     let (cluster, summary) = backups.restore(arguments).await;
-    let rows: Vec<String> = select(&cluster, ROWS).await;
+    let rows: Vec<String> = cluster.rows(0, ROWS).await;
     (rows.join(" "), summary.warnings.join(" "))
 }
 
@@ -33,11 +30,10 @@ async fn add_key_and_delete_first(cluster: &Cluster) -> String {
     let gtid = executed(cluster).await.subtract(&earlier);
     run_as_admin(cluster, 0, "DELETE FROM shop.k WHERE v = 'first'").await;
     wait_until_applied(cluster, 1, 0).await;
-    let mut replica = cluster.instances[1].admin_client().await.unwrap();
-    assert_eq!(replica.query::<String, _>(ROWS).await.unwrap(), ["first"]);
-    let server = replica.query_first("SELECT @@server_uuid").await.unwrap();
+    let mut replica = cluster.admin(1).await;
+    assert_eq!(replica.rows::<String>(ROWS).await, ["first"]);
     let difference = InstanceDifference {
-        server: server.unwrap(),
+        server: replica.value("SELECT @@server_uuid").await,
         object: "table `shop`.`k`".to_owned(),
         kind: wire::comparison::DifferenceKind::Rows,
         found_at: at,
@@ -53,13 +49,13 @@ async fn restores_are_refused_from_an_unreproducible_statement_until_the_next_ba
     let create = "SET sql_require_primary_key=0, sql_generate_invisible_primary_key=0; \
                   CREATE TABLE shop.k (v VARCHAR(9))";
     run_as_admin(&cluster, 0, create).await;
-    let mut slow = cluster.instances[0].admin_client().await.unwrap();
+    let mut slow = cluster.admin(0).await;
     let insert = "BEGIN; INSERT INTO shop.k VALUES ('first')";
-    slow.query_drop(insert).await.unwrap();
+    slow.run_verbatim(insert).await;
     run_as_admin(&cluster, 0, "INSERT INTO shop.k VALUES ('second')").await;
     // Otherwise, parallel workers may insert the two rows in either order.
     wait_until_applied(&cluster, 1, 0).await;
-    slow.query_drop("COMMIT").await.unwrap();
+    slow.run("COMMIT").await;
     wait_until_applied(&cluster, 1, 0).await;
     backups.create(&cluster, &[1, 0], &["--name=before"]).await;
     let before = time_now();

@@ -8,7 +8,6 @@ use std::{
 };
 
 use backup::{Command, Progress};
-use mysql_async::prelude::Queryable;
 use serde_json::Value;
 use testbed::host::run;
 use wire::backup::{
@@ -16,14 +15,11 @@ use wire::backup::{
 };
 
 use super::manual_recovery::Recovery;
-use super::{assert_contains, fixture, insert, select, start_archiving, time_now};
-use crate::no_op_transactions::run_as_admin;
-use crate::tier::{
-    Cluster,
-    age_keys::AgeKey,
-    backup::{Archiver, Backups, parse, unstarted_cluster},
-    writers::{Writers, start_writers, wait_for_writes},
-};
+use super::{assert_contains, fixture, insert, start_archiving, time_now};
+use crate::tier::backup::{Archiver, Backups, parse, unstarted_cluster};
+use crate::tier::sql::{Sql, run_as_admin};
+use crate::tier::writers::{Writers, start_writers, wait_for_writes};
+use crate::tier::{Cluster, age_keys::AgeKey};
 
 const PIECE_BYTES: usize = 8 << 20;
 /// Each insert into `w` also stores random bytes. The delay bounds the size of the archive.
@@ -37,7 +33,7 @@ const LARGE_INSERT: &str = "INSERT INTO shop.contents (v) WITH RECURSIVE n (i) A
 const CONTENTS: &str = "SELECT id, SHA2(v, 256) FROM shop.contents ORDER BY id";
 
 async fn contents(cluster: &Cluster) -> Vec<(u64, String)> {
-    select(cluster, CONTENTS).await
+    cluster.rows(0, CONTENTS).await
 }
 
 async fn archive_more_writes(writers: &Writers, archiver: &Archiver) {
@@ -115,7 +111,7 @@ async fn recover_by_recipe(backups: &Backups, keys: &Path, backup: &str) -> Vec<
     let recovery = Recovery::download(backups);
     recovery.extract(keys, backup).unwrap();
     recovery.replay(backup).unwrap();
-    recovery.connect().await.query(CONTENTS).await.unwrap()
+    recovery.connect().await.rows(CONTENTS).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -15,8 +15,8 @@ use tokio::task::block_in_place;
 use wire::Command;
 
 use super::time_now;
-use crate::no_op_transactions::wait_until_applied;
 use crate::tier::backup::{Backups, start_agent};
+use crate::tier::wait::wait_until_applied;
 use crate::tier::{Cluster, instance::Instance, wrappers::client_program};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -41,7 +41,7 @@ async fn assert_restore_is_exact(
 ) {
     let seeds = seeds_from_environment(default_seeds).unwrap();
     let mut source = Cluster::start_empty(0).await;
-    add_instance(&mut source, profile);
+    source.add_instance().apply_profile(profile);
     start_primary(&mut source).await;
     source.execute(0, Command::EnsureApp).await;
     let backups = Backups::new().await;
@@ -88,7 +88,7 @@ async fn assert_restore_is_exact(
     drop(source);
 
     let mut restored = Cluster::start_empty(0).await;
-    add_instance(&mut restored, profile);
+    restored.add_instance().apply_profile(profile);
     let arguments = ["--backup=base", &end];
     let summary = backups
         .restore_into(&restored.instances[0], &arguments)
@@ -103,14 +103,6 @@ async fn assert_restore_is_exact(
     }
 }
 
-/// Adds an instance whose agent has not started.
-fn add_instance(cluster: &mut Cluster, profile: Profile) {
-    let ordinal = cluster.instances.len();
-    let mut instance = Instance::new(cluster.directory.path(), cluster.ca(), ordinal);
-    instance.apply_profile(profile);
-    cluster.instances.push(instance);
-}
-
 async fn start_primary(cluster: &mut Cluster) {
     start_agent(cluster, 0).await;
     cluster.bootstrap().await;
@@ -118,13 +110,9 @@ async fn start_primary(cluster: &mut Cluster) {
 }
 
 async fn add_replica(cluster: &mut Cluster, profile: Profile) {
-    add_instance(cluster, profile);
+    cluster.add_instance().apply_profile(profile);
     start_agent(cluster, 1).await;
-    cluster.increment_version();
-    cluster.execute(0, Command::Peers).await;
-    let donor = cluster.endpoint(0).await;
-    cluster.send(1, Command::Clone { donor }).await;
-    cluster.join(1, 0).await;
+    cluster.provision_replica(1).await;
     wait_until_applied(cluster, 1, 0).await;
 }
 

@@ -15,8 +15,7 @@ use testbed::tools;
 use tokio::task::block_in_place;
 
 use super::{archive, assert_contains, insert};
-use crate::no_op_transactions::run_as_admin;
-use crate::tier::{Cluster, backup::Backups};
+use crate::tier::{Cluster, backup::Backups, sql::run_as_admin};
 
 const SCRIPT_TIMEOUT: &str = "120s";
 const ADDED_SEGMENTS: usize = 100_000;
@@ -160,7 +159,7 @@ async fn replays_a_large_statement_a_new_account_and_100_000_segments() {
     archiver.wait_for_round().await;
     insert(&cluster, 0, 2).await;
     archiver.stop().await;
-    let expected = contents(cluster.instances[0].admin_client().await.unwrap()).await;
+    let expected = contents(cluster.admin(0).await).await;
     drop(cluster);
 
     let recovery = Recovery::download(&backups);

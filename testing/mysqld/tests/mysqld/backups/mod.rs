@@ -23,11 +23,8 @@ mod store_space;
 mod stores;
 mod unarchived;
 
-use mysql_async::prelude::{FromRow, Queryable};
-
-use crate::no_op_transactions::run_as_admin;
-use crate::tier::Cluster;
 use crate::tier::backup::{Archiver, Backups};
+use crate::tier::{Cluster, sql::run_as_admin};
 
 /// Starts a cluster with the empty table `shop.w`, and its archiver.
 async fn start_archiving(instances: usize) -> (Cluster, Backups, Archiver) {
@@ -52,15 +49,10 @@ async fn insert(cluster: &Cluster, primary: usize, id: u64) {
     .await;
 }
 
-async fn select<T: FromRow + Send + 'static>(cluster: &Cluster, query: &str) -> Vec<T> {
-    let mut client = cluster.instances[0].admin_client().await.unwrap();
-    client.query(query).await.unwrap()
-}
-
 /// Restores and returns the rows of `shop.w`.
 async fn restored_rows(backups: &Backups, arguments: &[&str]) -> Vec<u64> {
     let (cluster, _) = backups.restore(arguments).await;
-    select(&cluster, "SELECT id FROM shop.w ORDER BY id").await
+    cluster.rows(0, "SELECT id FROM shop.w ORDER BY id").await
 }
 
 fn time_now() -> String {

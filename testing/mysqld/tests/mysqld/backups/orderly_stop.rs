@@ -16,13 +16,13 @@ use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
 };
-use wire::{Command, MysqldState};
+use wire::Command;
 
-use super::{insert, restored_rows, select};
-use crate::no_op_transactions::run_as_admin;
-use crate::tier::backup::{Backups, parse, wait_until};
+use super::{insert, restored_rows};
+use crate::tier::backup::{Backups, parse};
+use crate::tier::state::exit_of;
 use crate::tier::writers::{Writers, start_writers, wait_for_writes};
-use crate::tier::{Cluster, instance::free_port};
+use crate::tier::{Cluster, instance::free_port, sql::run_as_admin, wait::wait_until};
 
 const ARGUMENTS_VARIABLE: &str = "KATAZUKE_TEST_ARCHIVER";
 
@@ -172,12 +172,11 @@ async fn a_commit_that_was_never_acknowledged_stays_out_of_the_archive() {
     let before = cluster.query_server(0).await.executed;
     insert(&cluster, 0, 1).await;
     cluster.execute(1, Command::Fence).await;
-    let mut client = cluster.instances[0].client().await.unwrap();
+    let mut client = cluster.app(0).await;
     let waiting = tokio::spawn(async move {
         mysql_async::prelude::Queryable::query_drop(&mut client, "INSERT INTO w VALUES (2)").await
     });
-    let is_waiting = |server: &wire::ServerState| server.semi_sync.waiting > 0;
-    let primary = cluster.wait_for_server(0, "a waiter", is_waiting).await;
+    let primary = cluster.wait_for_blocked_commit(0).await;
     cluster.stop(0).await;
     archiver.signal(Signal::SIGTERM);
     archiver.wait_for_exit().await;
@@ -191,15 +190,12 @@ async fn a_frozen_archiver_does_not_prevent_a_clean_shutdown() {
     let progress = "SELECT 1 FROM performance_schema.user_variables_by_thread \
                     WHERE variable_name='katazuke_received'";
     wait_until("the archiver's session", async || {
-        !select::<u8>(&cluster, progress).await.is_empty()
+        !cluster.rows::<u8>(0, progress).await.is_empty()
     })
     .await;
     archiver.signal(Signal::SIGSTOP);
     insert(&cluster, 0, 1).await;
-    let MysqldState::Gated { last_exit } = cluster.stop(0).await.mysqld else {
-        unreachable!()
-    };
-    assert_eq!(last_exit.unwrap().code, Some(0));
+    assert_eq!(exit_of(&cluster.stop(0).await).code, Some(0));
     let log = cluster.instances[0].log();
     assert!(log.contains("before the archiver has received"), "{log}");
 }

@@ -2,8 +2,8 @@
 
 use backup::Progress;
 
-use super::{assert_contains, select, start_archiving};
-use crate::no_op_transactions::run_as_admin;
+use super::{assert_contains, start_archiving};
+use crate::tier::sql::run_as_admin;
 
 const SESSIONS: &str = "--sessions=16";
 
@@ -36,6 +36,6 @@ async fn a_table_is_verified_in_ranges_and_linked_tenants_are_dropped_in_paralle
     assert_contains(&problem.message, &["`shop`.`large` differs"]);
 
     let (restored, _) = backups.restore(&["--database=tenant7", SESSIONS]).await;
-    let tenants: Vec<String> = select(&restored, "SHOW DATABASES LIKE 'tenant%'").await;
+    let tenants: Vec<String> = restored.rows(0, "SHOW DATABASES LIKE 'tenant%'").await;
     assert_eq!(tenants, ["tenant7"]);
 }

@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use futures::TryStreamExt;
 use jiff::Timestamp;
 use mysql_async::{BinlogStreamRequest, binlog::events::EventData, prelude::Queryable};
-use wire::{Command, CommandOutcome, MysqldState, VolumeState};
+use wire::Command;
 
-use super::{select, start_archiving};
-use crate::no_op_transactions::{run_as_admin, wait_until_applied};
-use crate::tier::backup::Archiver;
+use super::start_archiving;
+use crate::tier::backup::{Archiver, Backups};
+use crate::tier::sql::{Sql, run_as_admin};
 use crate::tier::writers::{Writers, wait_for_writes};
-use crate::tier::{Cluster, backup::Backups};
+use crate::tier::{Cluster, state::data_of, wait::wait_until_applied};
 
 const TERMS: usize = 4;
 const SEED: u64 = 23;
@@ -29,7 +29,7 @@ struct Logged {
 }
 
 async fn read_history(cluster: &Cluster, ordinal: usize) -> Vec<Logged> {
-    let client = cluster.instances[ordinal].admin_client().await.unwrap();
+    let client = cluster.admin(ordinal).await;
     let request = BinlogStreamRequest::new(99).with_non_blocking();
     let mut stream = client.get_binlog_stream(request).await.unwrap();
     let mut history = Vec::<Logged>::new();
@@ -66,9 +66,9 @@ async fn read_history(cluster: &Cluster, ordinal: usize) -> Vec<Logged> {
 async fn start_writers(cluster: &Cluster, primary: usize, term: usize) -> Writers {
     let mut clients = Vec::new();
     for compression in ["ON", "OFF", "OFF"] {
-        let mut client = cluster.instances[primary].admin_client().await.unwrap();
+        let mut client = cluster.admin(primary).await;
         let setup = format!("USE term{term}; SET binlog_transaction_compression={compression}");
-        client.query_drop(setup).await.unwrap();
+        client.run_verbatim(setup).await;
         clients.push(client);
     }
     Writers::start(clients)
@@ -85,7 +85,7 @@ async fn fail_over(
     let old = term % 2;
     let new = (term + 1) % 2;
     let epoch = cluster.record_version().epoch;
-    let mut client = cluster.instances[old].admin_client().await.unwrap();
+    let mut client = cluster.admin(old).await;
     cluster.increment_epoch();
     cluster.execute(new, Command::Fence).await;
     let received = cluster.query_server(new).await.received();
@@ -97,9 +97,7 @@ async fn fail_over(
         })
         .await;
     archiver.wait_for_round().await;
-    let VolumeState::Data { on_disk } = cluster.kill_mysqld(old).await.volume else {
-        panic!("the volume has no data")
-    };
+    let on_disk = data_of(&cluster.kill_mysqld(old).await);
     blocked.await.unwrap().unwrap_err();
     cluster.promote(new, 1).await;
     backups.route_to(cluster, new);
@@ -108,13 +106,8 @@ async fn fail_over(
     let tail = on_disk.binlog.subtract(&kept);
     cluster.execute(old, Command::FenceSelf).await;
     cluster.increment_version();
-    let outcome = cluster
-        .send(old, Command::Trim { epoch, kept })
-        .await
-        .outcome;
-    assert_eq!(outcome, CommandOutcome::Started);
-    let is_running = |state: &wire::AgentState| matches!(state.mysqld, MysqldState::Running { .. });
-    cluster.wait_for_state(old, "mysqld", is_running).await;
+    cluster.start_job(old, Command::Trim { epoch, kept }).await;
+    cluster.wait_until_running(old).await;
     cluster.attach(old, new).await;
     let acknowledges =
         |server: &wire::ServerState| server.replication.iter().any(|it| it.semi_sync_active);
@@ -129,7 +122,8 @@ async fn restored(backups: &Backups, arguments: &[&str]) -> (BTreeSet<Row>, gtid
     let (cluster, summary) = backups.restore(arguments).await;
     eprintln!("{arguments:?}: {summary:?}");
     let queries = (0..TERMS).map(|term| format!("SELECT {term}, id FROM term{term}.w"));
-    let rows = select(&cluster, &queries.collect::<Vec<_>>().join(" UNION ALL ")).await;
+    let query = queries.collect::<Vec<_>>().join(" UNION ALL ");
+    let rows = cluster.rows(0, &query).await;
     (
         rows.into_iter().collect(),
         cluster.query_server(0).await.executed,
@@ -233,8 +227,8 @@ async fn updates_after_a_switchover_are_replayed_in_order() {
     let (restored, _) = backups.restore(&[]).await;
     wait_until_applied(&cluster, 0, 1).await;
     for copy in [&cluster, &restored] {
-        let values: Vec<i32> = select(copy, "SELECT v FROM shop.c WHERE id>250").await;
+        let values: Vec<i32> = copy.rows(0, "SELECT v FROM shop.c WHERE id>250").await;
         assert_eq!(values, [-1; 50]);
-        assert_eq!(select::<u64>(copy, "TABLE shop.w").await, [1]);
+        assert_eq!(copy.rows::<u64>(0, "TABLE shop.w").await, [1]);
     }
 }

@@ -2,23 +2,23 @@
 
 use std::cell::Cell;
 
-use mysql_async::{Conn, prelude::Queryable};
-use wire::{Command, VolumeState};
+use mysql_async::Conn;
+use wire::Command;
 
-use super::{select, start_archiving};
-use crate::no_op_transactions::{run_as_admin, wait_until_applied};
-use crate::tier::Cluster;
-use crate::tier::backup::wait_until;
+use super::start_archiving;
+use crate::tier::sql::{Sql, run_as_admin};
+use crate::tier::wait::{wait_until, wait_until_applied};
 use crate::tier::writers::{start_writers, wait_for_writes};
+use crate::tier::{Cluster, state::data_of};
 
 async fn recreate_and_fill(cluster: &Cluster) {
-    let mut client = cluster.instances[0].client().await.unwrap();
+    let mut client = cluster.app(0).await;
     let ddl = "DROP TABLE IF EXISTS w, ticks; CREATE TABLE ticks (id SERIAL PRIMARY KEY); \
                CREATE TABLE IF NOT EXISTS ticks (id INT PRIMARY KEY)";
-    client.query_drop(ddl).await.unwrap();
+    client.run_verbatim(ddl).await;
     let writers = start_writers(cluster, 2).await;
     let tick = "INSERT INTO ticks VALUES ()";
-    client.query_drop(tick).await.unwrap();
+    client.run(tick).await;
     wait_for_writes(&writers, 100).await;
     writers.finish().await;
 }
@@ -59,18 +59,18 @@ async fn each_backup_equals_the_replay_of_its_predecessor() {
 async fn create_views_during(cluster: &Cluster, clone: impl Future<Output = ()>) {
     let is_cloning = async || {
         let query = "SELECT 1 FROM information_schema.processlist WHERE command = 'clone'";
-        !select::<u8>(cluster, query).await.is_empty()
+        !cluster.rows::<u8>(0, query).await.is_empty()
     };
     let is_done = Cell::new(false);
     let write = async |writer: u8| {
-        let mut client = cluster.instances[0].admin_client().await.unwrap();
+        let mut client = cluster.admin(0).await;
         for number in (0..5000).take_while(|_| !is_done.get()) {
             let name = format!("shop.v{writer}_{number}");
             let [first, second] = [2, 3].map(|it| gtid_next(writer, 2 * number + it));
             let ddl = format!(
                 "{first}; DROP VIEW IF EXISTS {name}; {second}; CREATE VIEW {name} AS SELECT 1"
             );
-            client.query_drop(ddl).await.unwrap();
+            client.run_verbatim(ddl).await;
         }
     };
     let stop = async {
@@ -95,9 +95,9 @@ fn gtid_next(writer: u8, number: u32) -> String {
 }
 
 async fn assert_has_all_views(original: &Cluster, mut copy: Conn) {
-    let mut lost: Vec<String> = select(original, "SHOW TABLES FROM shop").await;
+    let mut lost: Vec<String> = original.rows(0, "SHOW TABLES FROM shop").await;
     assert!(lost.contains(&"v0_0".to_owned()));
-    let copied: Vec<String> = copy.query("SHOW TABLES FROM shop").await.unwrap();
+    let copied: Vec<String> = copy.rows("SHOW TABLES FROM shop").await;
     lost.retain(|it| !copied.contains(it));
     assert_eq!(lost, [""; 0]);
 }
@@ -111,28 +111,22 @@ async fn a_restore_repeats_no_drop_from_the_time_of_its_clone() {
     Box::pin(create_views_during(&cluster, backup)).await;
     archiver.stop().await;
     let (restored, _) = backups.restore(&[]).await;
-    let copy = restored.instances[0].admin_client().await.unwrap();
+    let copy = restored.admin(0).await;
     assert_has_all_views(&cluster, copy).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_repeats_no_drop_from_the_time_of_its_clone() {
-    let cluster = Cluster::start_empty(2).await;
-    cluster.bootstrap().await;
+    let cluster = Cluster::start_bootstrapped(2).await;
     cluster.enable_writes(0, 0).await;
     cluster.execute(0, Command::EnsureApp).await;
-    let clone = async {
-        let donor = cluster.endpoint(0).await;
-        cluster.send(1, Command::Clone { donor }).await;
-    };
+    let clone = cluster.start_clone(1, 0);
     Box::pin(create_views_during(&cluster, clone)).await;
     cluster.join(1, 0).await;
     wait_until_applied(&cluster, 1, 0).await;
-    let copy = cluster.instances[1].admin_client().await.unwrap();
+    let copy = cluster.admin(1).await;
     assert_has_all_views(&cluster, copy).await;
 
-    let VolumeState::Data { on_disk } = cluster.stop(1).await.volume else {
-        panic!("the replica has no data")
-    };
+    let on_disk = data_of(&cluster.stop(1).await);
     assert_eq!(on_disk.binlog, cluster.query_server(0).await.executed);
 }

@@ -9,9 +9,9 @@ use mysql_async::Row;
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
-use super::{archive, assert_contains, insert, restored_rows, select, start_archiving};
-use crate::no_op_transactions::run_as_admin;
+use super::{archive, assert_contains, insert, restored_rows, start_archiving};
 use crate::tier::backup::{Backups, parse};
+use crate::tier::sql::run_as_admin;
 use crate::tier::writers::{start_writers, wait_for_writes};
 use crate::tier::{Cluster, wrappers::client_program};
 
@@ -124,7 +124,7 @@ async fn counts_agree_with_mysqlbinlog() {
     archiver.wait_for_round().await;
     archiver.stop().await;
 
-    let files: Vec<(String, u64, String)> = select(&cluster, "SHOW BINARY LOGS").await;
+    let files: Vec<(String, u64, String)> = cluster.rows(0, "SHOW BINARY LOGS").await;
     let output = client_program("mysqlbinlog")
         .args(["-v", "--base64-output=DECODE-ROWS"])
         .arg(format!("--exclude-gtids={earlier}"))
@@ -163,7 +163,9 @@ async fn restoring_before_a_found_delete_or_drop_returns_every_row() {
     let (cluster, backups, archiver) = archive(cluster).await;
     backups.create(&cluster, &[0], &["--name=base"]).await;
     let orders = async |cluster: &Cluster| {
-        let rows: Vec<Row> = select(cluster, "SELECT * FROM shop.orders ORDER BY id").await;
+        let rows: Vec<Row> = cluster
+            .rows(0, "SELECT * FROM shop.orders ORDER BY id")
+            .await;
         rows.into_iter().map(Row::unwrap).collect::<Vec<_>>()
     };
     let writers = start_writers(&cluster, 2).await;

@@ -4,10 +4,8 @@ use std::fs;
 
 use nix::sys::signal::Signal;
 
-use super::{archive, assert_contains, insert, restored_rows, select, start_archiving};
-use crate::no_op_transactions::run_as_admin;
-use crate::tier::Cluster;
-use crate::tier::backup::{unstarted_cluster, wait_until};
+use super::{archive, assert_contains, insert, restored_rows, start_archiving};
+use crate::tier::{Cluster, backup::unstarted_cluster, sql::run_as_admin, wait::wait_until};
 
 /// Replaces the Pod of a single instance, with another environment and additional settings.
 async fn replace_pod(cluster: &mut Cluster, zone: &'static str, settings: &[&str]) {
@@ -20,9 +18,7 @@ async fn replace_pod(cluster: &mut Cluster, zone: &'static str, settings: &[&str
         instance.append_to_my_cnf(setting);
     }
     instance.start();
-    let is_known =
-        |state: &wire::AgentState| matches!(state.volume, wire::VolumeState::Data { .. });
-    cluster.wait_for_state(0, "its data", is_known).await;
+    cluster.wait_for_data(0).await;
     cluster.boot(0).await;
     let until = cluster.server(0).await.executed;
     cluster
@@ -67,7 +63,7 @@ async fn each_transaction_is_replayed_with_the_time_zone_and_settings_of_its_ser
     source.instances[0].append_to_my_cnf("div_precision_increment=8");
     let precision = "SELECT @@global.div_precision_increment";
     wait_until("the setting", async || {
-        select::<u8>(&source, precision).await == [8]
+        source.rows::<u8>(0, precision).await == [8]
     })
     .await;
     let view = "CREATE VIEW shop.v AS SELECT id/3 AS third FROM shop.w";
@@ -77,7 +73,7 @@ async fn each_transaction_is_replayed_with_the_time_zone_and_settings_of_its_ser
     let facts = "SELECT CAST(a AS CHAR) FROM shop.tokyo UNION ALL SELECT CAST(a AS CHAR) FROM shop.york \
          UNION ALL SELECT engine FROM information_schema.tables WHERE table_name='m' \
          UNION ALL SELECT column_type FROM information_schema.columns WHERE column_name='third'";
-    let expected: Vec<String> = select(&source, facts).await;
+    let expected: Vec<String> = source.rows(0, facts).await;
     assert_eq!(
         expected[..5],
         [
@@ -90,7 +86,7 @@ async fn each_transaction_is_replayed_with_the_time_zone_and_settings_of_its_ser
     );
     // The new cluster has none of the settings.
     let (restored, _) = backups.restore(&[]).await;
-    assert_eq!(select::<String>(&restored, facts).await, expected);
+    assert_eq!(restored.rows::<String>(0, facts).await, expected);
     let second = backups.create(&source, &[0], &["--name=second"]).await;
     assert!(second.verification.unwrap().replayed_from.is_some());
 }
@@ -172,7 +168,7 @@ async fn events_in_read_only_databases_are_disabled_and_a_locked_database_is_nam
     let state = "SELECT CONCAT(status, ' ', options) FROM information_schema.events \
          JOIN information_schema.schemata_extensions ON schema_name = event_schema";
     assert_eq!(
-        select::<String>(&restored, state).await,
+        restored.rows::<String>(0, state).await,
         ["DISABLED READ ONLY=1"]
     );
     let refusal = backups.failed_restore(&["--database=ro"]).await;

@@ -7,13 +7,9 @@ use hyper::{Method, http::request::Parts};
 use tokio::sync::oneshot;
 
 use super::{assert_contains, insert, restored_rows};
-use crate::no_op_transactions::run_as_admin;
-use crate::tier::{
-    Cluster,
-    backup::{Archiver, Backups},
-    gateway::{Gateway, Reply},
-    stores::ObjectStore,
-};
+use crate::tier::backup::{Archiver, Backups};
+use crate::tier::gateway::{Gateway, Reply};
+use crate::tier::{Cluster, sql::run_as_admin, stores::ObjectStore};
 
 const OUTAGE: Duration = Duration::from_mins(1);
 const EXPIRE_ALL: &str = "--keep-for-seconds=0";

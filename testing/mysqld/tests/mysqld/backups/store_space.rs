@@ -10,8 +10,7 @@ use std::{
 use backup::Progress;
 
 use super::{assert_contains, insert, restored_rows, store_faults::set_filler};
-use crate::no_op_transactions::run_as_admin;
-use crate::tier::{Cluster, backup::Backups};
+use crate::tier::{Cluster, backup::Backups, sql::run_as_admin};
 
 /// A small file system in the mount namespace of a child process.
 struct Volume {

@@ -14,8 +14,7 @@ use tokio::{
 use tokio_rustls::TlsAcceptor;
 
 use super::{assert_contains, insert, restored_rows};
-use crate::no_op_transactions::run_as_admin;
-use crate::tier::{Cluster, backup::Backups, stores::ObjectStore};
+use crate::tier::{Cluster, backup::Backups, sql::run_as_admin, stores::ObjectStore};
 
 async fn back_up_and_restore(store: ObjectStore) {
     let cluster = Cluster::start_writable(1).await;

@@ -5,26 +5,19 @@ use tokio::task::block_in_place;
 use wire::{Command, source::SeedMethod};
 
 use super::{CONTINUOUS, WEEKLY, compare, run, start_cluster, switch_to};
-use crate::no_op_transactions::wait_until_applied;
-use crate::tier::backup::start_agent;
 use crate::tier::source::{Release, Source};
-use crate::tier::{Cluster, instance::Instance, wrappers::client_program};
+use crate::tier::wait::wait_until_applied;
+use crate::tier::{Cluster, backup::start_agent, wrappers::client_program};
 
 async fn add_instance(cluster: &mut Cluster, mysql_root_variable: &'static str) {
     let ordinal = cluster.instances.len();
-    let mut instance = Instance::new(cluster.directory.path(), cluster.ca(), ordinal);
-    instance.mysql_root_variable = mysql_root_variable;
-    cluster.instances.push(instance);
+    cluster.add_instance().mysql_root_variable = mysql_root_variable;
     start_agent(cluster, ordinal).await;
 }
 
 async fn add_replica(cluster: &mut Cluster) {
     add_instance(cluster, cluster.instances[0].mysql_root_variable).await;
-    cluster.increment_version();
-    cluster.execute(0, Command::Peers).await;
-    let donor = cluster.endpoint(0).await;
-    cluster.send(1, Command::Clone { donor }).await;
-    cluster.join(1, 0).await;
+    cluster.provision_replica(1).await;
     cluster.publish_topology(0, 0, &[1]).await;
 }
 

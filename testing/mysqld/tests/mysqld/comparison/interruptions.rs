@@ -1,14 +1,10 @@
 //! The comparison gives way to other work, and continues afterward.
 
-use std::time::Duration;
-
-use mysql_async::prelude::Queryable;
-use tokio::time::{Instant, interval};
 use wire::comparison::{Settings, State};
 
 use super::{CONTINUOUS, OFF, WEEKLY, numbers, restart_primary, run, start_cluster, switch_to};
-use crate::no_op_transactions::wait_until_applied;
-use crate::tier::{Cluster, WAIT_TIMEOUT};
+use crate::tier::wait::{wait_until, wait_until_applied};
+use crate::tier::{Cluster, sql::Sql};
 
 /// Waits until a session has or wants a lock to read `table`, and meets `condition`.
 async fn wait_for_reader(cluster: &Cluster, ordinal: usize, table: &str, condition: &str) {
@@ -17,17 +13,9 @@ async fn wait_for_reader(cluster: &Cluster, ordinal: usize, table: &str, conditi
          ON thread_id=owner_thread_id WHERE object_name='{table}' AND lock_type='SHARED_READ' \
          AND {condition}"
     );
-    let mut session = cluster.instances[ordinal].admin_client().await.unwrap();
-    let deadline = Instant::now() + WAIT_TIMEOUT;
-    let mut ticks = interval(Duration::from_millis(20));
-    while session
-        .query_first::<u8, _>(&query)
-        .await
-        .unwrap()
-        .is_none()
-    {
-        assert!(ticks.tick().await < deadline, "nothing reads {table}");
-    }
+    let mut session = cluster.admin(ordinal).await;
+    let is_read = async || !session.rows::<u8>(&query).await.is_empty();
+    wait_until(&format!("a reader of {table}"), is_read).await;
 }
 
 async fn wait_for_log(cluster: &Cluster, ordinal: usize, text: &str, count: usize) {
@@ -48,8 +36,8 @@ async fn gives_way_to_ddl_and_to_an_applier_and_stops_when_turned_off() {
     );
     run(&cluster, 0, &script).await;
     wait_until_applied(&cluster, 1, 0).await;
-    let mut gate = cluster.instances[1].admin_client().await.unwrap();
-    gate.query_drop("LOCK TABLES z.gate READ").await.unwrap();
+    let mut gate = cluster.admin(1).await;
+    gate.run("LOCK TABLES z.gate READ").await;
     cluster.configure_comparison(CONTINUOUS).await;
 
     wait_for_reader(&cluster, 0, "big", HASHING).await;
@@ -93,10 +81,8 @@ async fn continues_after_a_restart_and_a_switchover() {
     run(&cluster, 0, &["a", "b", "c"].map(create).join(";")).await;
     let mut started = None;
     for (done, next) in [("a", "b"), ("b", "c")] {
-        let mut lock = cluster.instances[0].admin_client().await.unwrap();
-        lock.query_drop(format!("LOCK TABLES {next}.{next} WRITE"))
-            .await
-            .unwrap();
+        let mut lock = cluster.admin(0).await;
+        lock.run(format!("LOCK TABLES {next}.{next} WRITE")).await;
         cluster
             .configure_comparison(Settings {
                 load_percent: 50,

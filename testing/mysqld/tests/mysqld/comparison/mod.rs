@@ -3,13 +3,12 @@
 mod false_alarms;
 mod interruptions;
 
-use mysql_async::prelude::Queryable;
 use wire::Command;
 use wire::comparison::{Settings, State};
 use wire::source::{COMPARE_EXIT_DIFFERENT, COMPARE_EXIT_INCOMPLETE};
 
-use crate::no_op_transactions::wait_until_applied;
-use crate::tier::Cluster;
+use crate::tier::sql::{Sql, run_as_admin};
+use crate::tier::{Cluster, wait::wait_until_applied};
 
 const WEEKLY: Settings = Settings {
     every_seconds: Some(7 * 86400),
@@ -34,10 +33,7 @@ async fn start_cluster(count: usize) -> Cluster {
 
 /// Runs statements that are separated by semicolons in the database `shop`.
 async fn run(cluster: &Cluster, ordinal: usize, script: &str) {
-    let mut session = cluster.instances[ordinal].admin_client().await.unwrap();
-    for statement in ["USE shop"].into_iter().chain(script.split(';')) {
-        session.query_drop(statement).await.expect(statement);
-    }
+    run_as_admin(cluster, ordinal, &format!("USE shop;{script}")).await;
 }
 
 /// Selects the numbers `n` from 1 to `thousands` times 1,000.
@@ -57,12 +53,8 @@ async fn switch_to(cluster: &Cluster, new: usize) {
 async fn restart_primary(cluster: &mut Cluster, primary: usize) {
     cluster.freeze(primary).await;
     cluster.stop(primary).await;
-    cluster.instances[primary].kill_agent();
-    cluster.instances[primary].start();
-    let is_ready = |it: &wire::AgentState| matches!(it.volume, wire::VolumeState::Data { .. });
-    cluster
-        .wait_for_state(primary, "the volume", is_ready)
-        .await;
+    cluster.instances[primary].restart_agent();
+    cluster.wait_for_data(primary).await;
     cluster.increment_epoch();
     cluster.boot(primary).await;
     cluster.execute(primary, Command::SemiSync { k: 1 }).await;
@@ -82,14 +74,13 @@ async fn rows_that_ddl_numbers_differently_are_found_with_their_cause() {
     cluster.configure_comparison(WEEKLY).await;
     run(&cluster, 0, "CREATE TABLE Draft (note CHAR(9))").await;
     let (before, _) = compare(&cluster, 0, 0).await;
-    let mut slow = cluster.instances[0].client().await.unwrap();
-    slow.query_drop("BEGIN; INSERT INTO Draft VALUES ('first')")
-        .await
-        .unwrap();
+    let mut slow = cluster.app(0).await;
+    slow.run_verbatim("BEGIN; INSERT INTO Draft VALUES ('first')")
+        .await;
     run(&cluster, 0, "INSERT INTO Draft VALUES ('second')").await;
     // Otherwise, parallel workers may insert the two rows in either order.
     wait_until_applied(&cluster, 1, 0).await;
-    slow.query_drop("COMMIT").await.unwrap();
+    slow.run("COMMIT").await;
     let earlier = cluster.query_server(0).await.executed;
     cluster.configure_comparison(OFF).await;
     run(
@@ -271,11 +262,8 @@ async fn a_comparison_adds_no_statement_digests_for_its_tables() {
     compare(&cluster, 0, 0).await;
     for instance in &cluster.instances {
         let mut session = instance.admin_client().await.unwrap();
-        session
-            .query_drop("SELECT n FROM shop.invoices")
-            .await
-            .unwrap();
-        let digests: Vec<String> = session.query(DIGESTS).await.unwrap();
+        session.run("SELECT n FROM shop.invoices").await;
+        let digests: Vec<String> = session.rows(DIGESTS).await;
         assert_eq!(digests, ["SELECT `n` FROM `shop` . `invoices`"]);
     }
 }

@@ -1,15 +1,14 @@
 //! The fault that fills a volume with a ballast file.
 
-use std::{fs, sync::Arc, time::Instant};
+use std::{fs, sync::Arc};
 
 use rustls::ClientConfig;
 use wire::{AgentFault, CommandOutcome, FaultRequest};
 
 use super::{
-    game_day_certificate_path, game_day_cluster, injection_request, send_to_primary,
-    wait_for_faults,
+    game_day_certificate_path, game_day_cluster, injection_request, send, wait_for_faults,
 };
-use crate::tier::{Cluster, WAIT_TIMEOUT};
+use crate::tier::{Cluster, commands::assert_refused, wait::wait_until};
 
 /// The test directory is a single file system, like a node's local disk.
 #[tokio::test(flavor = "multi_thread")]
@@ -32,10 +31,8 @@ async fn assert_fill_rejected(
         volume_bytes,
     };
     let fill = injection_request("run/fill/shop-0", server, fault);
-    let reply = send_to_primary(cluster, client, &fill).await.unwrap();
-    let CommandOutcome::Refused { message, .. } = reply.outcome else {
-        panic!("{reply:?}")
-    };
+    let reply = send(cluster, client, &fill).await;
+    let (_, message) = assert_refused(&reply.outcome);
     assert!(reply.faults.active.is_empty() && reply.faults.finished.is_empty());
     let ballast = cluster.instances[0].path("volume/katazuke/ballast");
     assert!(!ballast.exists());
@@ -43,7 +40,7 @@ async fn assert_fill_rejected(
 }
 
 async fn assert_fills(cluster: &Cluster, client: &Arc<ClientConfig>, request: &FaultRequest) {
-    let reply = send_to_primary(cluster, client, request).await.unwrap();
+    let reply = send(cluster, client, request).await;
     assert_eq!(reply.outcome, CommandOutcome::Done);
     assert_eq!(reply.faults.active.len(), 1);
     let ballast = cluster.instances[0].path("volume/katazuke/ballast");
@@ -81,9 +78,7 @@ async fn ballast_file_is_removed_on_every_exit_path() {
     };
     let fill = |id: &str, seconds| injection_request(id, &server, fault(seconds));
     assert_fills(&cluster, &client, &fill("by-hand", 1800)).await;
-    let undone = send_to_primary(&cluster, &client, &FaultRequest::Undo)
-        .await
-        .unwrap();
+    let undone = send(&cluster, &client, &FaultRequest::Undo).await;
     assert!(undone.faults.active.is_empty() && !ballast.exists());
     assert_fills(&cluster, &client, &fill("by-timer", 1)).await;
     wait_for_faults(&cluster, &client, |faults| faults.active.is_empty()).await;
@@ -92,11 +87,7 @@ async fn ballast_file_is_removed_on_every_exit_path() {
     let consent = game_day_certificate_path(&cluster, 0);
     let certificate = fs::read(&consent).unwrap();
     fs::remove_file(&consent).unwrap();
-    let deadline = Instant::now() + WAIT_TIMEOUT;
-    while ballast.exists() {
-        assert!(Instant::now() < deadline, "it outlives the consent");
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
+    wait_until("the removal of the ballast", async || !ballast.exists()).await;
     fs::write(&consent, certificate).unwrap();
     wait_for_faults(&cluster, &client, |faults| faults.active.is_empty()).await;
     assert_fills(&cluster, &client, &fill("by-start", 1800)).await;
@@ -107,9 +98,7 @@ async fn ballast_file_is_removed_on_every_exit_path() {
     cluster.wait_for_state(0, "its volume", owned).await;
     assert!(!ballast.exists());
     cluster.boot(0).await;
-    let faults = send_to_primary(&cluster, &client, &FaultRequest::Look)
-        .await
-        .unwrap();
+    let faults = send(&cluster, &client, &FaultRequest::Look).await;
     let server = faults.faults.server.unwrap();
     let last = injection_request("by-end", &server, fault(1800));
     assert_fills(&cluster, &client, &last).await;

@@ -4,13 +4,15 @@ mod disk_fill;
 
 use std::{fs, path::PathBuf, sync::Arc, time::Instant};
 
-use crate::tier::{CLUSTER_UID, Cluster, WAIT_TIMEOUT, instance::Instance};
+use crate::tier::commands::{assert_refused, freeze_command};
+use crate::tier::state::exit_of;
+use crate::tier::{CLUSTER_UID, Cluster, WAIT_TIMEOUT, instance::Instance, sql::Sql, wait::retry};
 use mysql_async::prelude::Queryable;
 use rustls::ClientConfig;
 use tokio::time::timeout;
 use wire::{
     AgentFault, Command, CommandOutcome, FaultInjection, FaultReply, FaultRequest, FaultStatus,
-    MysqldState, PATH_FAULTS, RejectionReason, layout,
+    PATH_FAULTS, RejectionReason, layout,
 };
 
 /// The file that enables fault injection on an instance.
@@ -27,7 +29,12 @@ fn game_day_client(cluster: &Cluster) -> (Arc<ClientConfig>, String) {
         .client_with_certificate(layout::GAMEDAY_COMMON_NAME)
 }
 
-async fn send_to_primary(
+/// Sends a request to the primary's agent.
+async fn send(cluster: &Cluster, client: &Arc<ClientConfig>, request: &FaultRequest) -> FaultReply {
+    try_send(cluster, client, request).await.unwrap()
+}
+
+async fn try_send(
     cluster: &Cluster,
     client: &Arc<ClientConfig>,
     request: &FaultRequest,
@@ -51,18 +58,15 @@ async fn wait_for_faults(
     client: &Arc<ClientConfig>,
     wanted: impl Fn(&FaultStatus) -> bool,
 ) -> FaultStatus {
-    let deadline = Instant::now() + WAIT_TIMEOUT;
-    loop {
-        let faults = send_to_primary(cluster, client, &FaultRequest::Look)
-            .await
-            .unwrap()
-            .faults;
+    retry(async || {
+        let faults = send(cluster, client, &FaultRequest::Look).await.faults;
         if wanted(&faults) {
-            return faults;
+            Ok(faults)
+        } else {
+            Err(format!("{faults:?}"))
         }
-        assert!(Instant::now() < deadline, "{faults:?}");
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
+    })
+    .await
 }
 
 fn injection_request(id: &str, server: &str, fault: AgentFault) -> FaultRequest {
@@ -84,10 +88,7 @@ async fn game_day_cluster_of(count: usize) -> (Cluster, Arc<ClientConfig>, Strin
     let cluster = Cluster::start_writable(count).await;
     let (client, certificate) = game_day_client(&cluster);
     fs::write(game_day_certificate_path(&cluster, 0), certificate).unwrap();
-    let faults = send_to_primary(&cluster, &client, &FaultRequest::Look)
-        .await
-        .unwrap()
-        .faults;
+    let faults = send(&cluster, &client, &FaultRequest::Look).await.faults;
     let server = faults.server.clone().unwrap();
     assert!(faults.active.is_empty() && faults.finished.is_empty());
     (cluster, client, server)
@@ -99,14 +100,14 @@ async fn fault_injection_requires_pinned_certificate() {
     let (client, certificate) = game_day_client(&cluster);
     let look = FaultRequest::Look;
     assert!(
-        send_to_primary(&cluster, &client, &look).await.is_err(),
+        try_send(&cluster, &client, &look).await.is_err(),
         "not armed"
     );
     fs::write(game_day_certificate_path(&cluster, 0), certificate).unwrap();
-    send_to_primary(&cluster, &client, &look).await.unwrap();
+    send(&cluster, &client, &look).await;
     let (other, _) = game_day_client(&cluster);
     assert!(
-        send_to_primary(&cluster, &other, &look).await.is_err(),
+        try_send(&cluster, &other, &look).await.is_err(),
         "another one of that name"
     );
     // The operator cannot inject faults, and the game day controller cannot send commands.
@@ -131,7 +132,7 @@ async fn fault_injection_requires_pinned_certificate() {
     );
     fs::remove_file(game_day_certificate_path(&cluster, 0)).unwrap();
     assert!(
-        send_to_primary(&cluster, &client, &look).await.is_err(),
+        try_send(&cluster, &client, &look).await.is_err(),
         "disarmed"
     );
 }
@@ -140,20 +141,15 @@ async fn fault_injection_requires_pinned_certificate() {
 async fn kill_fault_affects_only_target_process() {
     let (cluster, client, server) = game_day_cluster().await;
     let kill = injection_request("run/kill/shop-0", &server, AgentFault::Kill);
-    let reply = send_to_primary(&cluster, &client, &kill).await.unwrap();
+    let reply = send(&cluster, &client, &kill).await;
     assert_eq!(reply.outcome, CommandOutcome::Done);
     assert_eq!(reply.faults.server, None);
     assert_eq!(reply.faults.finished, ["run/kill/shop-0"]);
-    let gated = |state: &wire::AgentState| matches!(state.mysqld, MysqldState::Gated { .. });
-    cluster
-        .wait_for_state(0, "the end of its mysqld", gated)
-        .await;
+    cluster.wait_until_gated(0).await;
     cluster.boot(0).await;
     // Repeat the request, as a restarted controller would.
-    let reply = send_to_primary(&cluster, &client, &kill).await.unwrap();
-    let CommandOutcome::Refused { refusal, message } = reply.outcome else {
-        panic!("{reply:?}")
-    };
+    let reply = send(&cluster, &client, &kill).await;
+    let (refusal, message) = assert_refused(&reply.outcome);
     assert_eq!(refusal, RejectionReason::NotMe, "{message}");
     assert!(reply.faults.server.is_some_and(|other| other != server));
     cluster.server(0).await;
@@ -162,14 +158,14 @@ async fn kill_fault_affects_only_target_process() {
 #[tokio::test(flavor = "multi_thread")]
 async fn freeze_fault_ends_on_timeout_or_request() {
     let (cluster, client, server) = game_day_cluster().await;
-    let mut writer = cluster.instances[0].client().await.unwrap();
+    let mut writer = cluster.app(0).await;
     let long = injection_request(
         "run/long/shop-0",
         &server,
         AgentFault::Freeze { seconds: 1800 },
     );
     for _ in 0..2 {
-        let reply = send_to_primary(&cluster, &client, &long).await.unwrap();
+        let reply = send(&cluster, &client, &long).await;
         assert_eq!(reply.outcome, CommandOutcome::Done);
         assert_eq!(reply.faults.active.len(), 1);
     }
@@ -180,21 +176,16 @@ async fn freeze_fault_ends_on_timeout_or_request() {
         &server,
         AgentFault::Freeze { seconds: 2 },
     );
-    let reply = send_to_primary(&cluster, &client, &short).await.unwrap();
-    assert!(
-        matches!(reply.outcome, CommandOutcome::Refused { .. }),
-        "{reply:?}"
-    );
-    let undone = send_to_primary(&cluster, &client, &FaultRequest::Undo)
-        .await
-        .unwrap();
+    let reply = send(&cluster, &client, &short).await;
+    assert_refused(&reply.outcome);
+    let undone = send(&cluster, &client, &FaultRequest::Undo).await;
     assert!(undone.faults.active.is_empty());
-    writer.query_drop("DO 1").await.unwrap();
+    writer.run("DO 1").await;
     let begun = Instant::now();
-    let reply = send_to_primary(&cluster, &client, &short).await.unwrap();
+    let reply = send(&cluster, &client, &short).await;
     assert_eq!(reply.outcome, CommandOutcome::Done);
     wait_until_stopped(&cluster).await;
-    writer.query_drop("DO 1").await.unwrap();
+    writer.run("DO 1").await;
     assert!(begun.elapsed().as_secs() >= 2, "{:?}", begun.elapsed());
     let faults = wait_for_faults(&cluster, &client, |faults| faults.active.is_empty()).await;
     assert_eq!(faults.finished, ["run/long/shop-0", "run/short/shop-0"]);
@@ -203,11 +194,8 @@ async fn freeze_fault_ends_on_timeout_or_request() {
         &server,
         AgentFault::Freeze { seconds: 1801 },
     );
-    let reply = send_to_primary(&cluster, &client, &ages).await.unwrap();
-    assert!(
-        matches!(reply.outcome, CommandOutcome::Refused { .. }),
-        "{reply:?}"
-    );
+    let reply = send(&cluster, &client, &ages).await;
+    assert_refused(&reply.outcome);
 }
 
 /// Reads the process state from the kernel. Each thread stops when it is next scheduled.
@@ -238,25 +226,16 @@ async fn stop_fault_shuts_down_mysqld_cleanly() {
     let (cluster, client, server) = game_day_cluster_of(2).await;
     assert!(cluster.state(0).await.not_strict.is_empty());
     let stop = injection_request("run/stop/shop-0", &server, AgentFault::Stop);
-    let reply = send_to_primary(&cluster, &client, &stop).await.unwrap();
+    let reply = send(&cluster, &client, &stop).await;
     assert_eq!(reply.outcome, CommandOutcome::Done);
-    let state = cluster
-        .wait_for_state(0, "the end of its mysqld", |state| {
-            matches!(state.mysqld, MysqldState::Gated { .. })
-        })
-        .await;
-    let MysqldState::Gated { last_exit } = state.mysqld else {
-        unreachable!("just seen")
-    };
-    assert_eq!(last_exit.unwrap().code, Some(0));
+    let state = cluster.wait_until_gated(0).await;
+    assert_eq!(exit_of(&state).code, Some(0));
     assert!(
         !state.not_strict.is_empty(),
         "it may have answered OK to waiters"
     );
     cluster.boot(0).await;
-    let faults = send_to_primary(&cluster, &client, &FaultRequest::Look)
-        .await
-        .unwrap();
+    let faults = send(&cluster, &client, &FaultRequest::Look).await;
     assert_eq!(faults.faults.finished, ["run/stop/shop-0"]);
     assert!(faults.faults.server.is_some_and(|other| other != server));
 }
@@ -265,27 +244,21 @@ async fn stop_fault_shuts_down_mysqld_cleanly() {
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_fault_pauses_mysqld_repeatedly_until_reverted() {
     let (cluster, client, server) = game_day_cluster().await;
-    let mut writer = cluster.instances[0].client().await.unwrap();
+    let mut writer = cluster.app(0).await;
     let slow = |id, seconds| injection_request(id, &server, AgentFault::Slow { seconds });
-    let reply = send_to_primary(&cluster, &client, &slow("by-hand", 1800))
-        .await
-        .unwrap();
+    let reply = send(&cluster, &client, &slow("by-hand", 1800)).await;
     assert_eq!(reply.outcome, CommandOutcome::Done);
     for _ in 0..3 {
         wait_until_stopped(&cluster).await;
-        writer.query_drop("DO 1").await.unwrap();
+        writer.run("DO 1").await;
     }
-    let undone = send_to_primary(&cluster, &client, &FaultRequest::Undo)
-        .await
-        .unwrap();
+    let undone = send(&cluster, &client, &FaultRequest::Undo).await;
     assert!(undone.faults.active.is_empty());
     assert_keeps_running(&cluster).await;
-    send_to_primary(&cluster, &client, &slow("by-timer", 1))
-        .await
-        .unwrap();
+    send(&cluster, &client, &slow("by-timer", 1)).await;
     wait_for_faults(&cluster, &client, |faults| faults.active.is_empty()).await;
     assert_keeps_running(&cluster).await;
-    writer.query_drop("DO 1").await.unwrap();
+    writer.run("DO 1").await;
 }
 
 /// The operator and peers get no response, even on existing connections.
@@ -303,31 +276,19 @@ async fn silenced_agent_responds_only_to_game_day_controller() {
         .await;
     assert_eq!(answer.unwrap().0, 409, "heard, and not understood");
     let silence = |id, seconds| injection_request(id, &server, AgentFault::Silence { seconds });
-    let reply = send_to_primary(&cluster, &client, &silence("by-hand", 1800)).await;
+    let reply = try_send(&cluster, &client, &silence("by-hand", 1800)).await;
     assert_eq!(reply.unwrap().outcome, CommandOutcome::Done);
     let ends = async { while watch.next().await.is_ok() {} };
     timeout(WAIT_TIMEOUT, ends).await.expect("the stream ends");
     instance.frame().await.unwrap_err();
     let answer = instance.post(&peer, wire::PATH_PEER, question).await;
     answer.unwrap_err();
-    instance
-        .client()
-        .await
-        .unwrap()
-        .query_drop("DO 1")
-        .await
-        .unwrap();
-    send_to_primary(&cluster, &client, &FaultRequest::Undo)
-        .await
-        .unwrap();
+    instance.client().await.unwrap().run("DO 1").await;
+    send(&cluster, &client, &FaultRequest::Undo).await;
     instance.frame().await.unwrap();
-    send_to_primary(&cluster, &client, &silence("by-timer", 1))
-        .await
-        .unwrap();
+    send(&cluster, &client, &silence("by-timer", 1)).await;
     cluster.wait_for_state(0, "an answer", |_| true).await;
-    send_to_primary(&cluster, &client, &silence("by-start", 1800))
-        .await
-        .unwrap();
+    send(&cluster, &client, &silence("by-start", 1800)).await;
     cluster.instances[0].kill_agent();
     cluster.instances[0].signal_mysqld(nix::sys::signal::Signal::SIGKILL);
     cluster.instances[0].start();
@@ -338,31 +299,22 @@ async fn silenced_agent_responds_only_to_game_day_controller() {
 #[tokio::test(flavor = "multi_thread")]
 async fn replication_cut_blocks_commits_until_reverted() {
     let (cluster, client, server) = game_day_cluster_of(2).await;
-    let mut writer = cluster.instances[0].client().await.unwrap();
+    let mut writer = cluster.app(0).await;
     let create = "CREATE TABLE w (id BIGINT PRIMARY KEY AUTO_INCREMENT)";
-    writer.query_drop(create).await.unwrap();
+    writer.run(create).await;
     let cut = |id, seconds| injection_request(id, &server, AgentFault::Cut { seconds });
-    let reply = send_to_primary(&cluster, &client, &cut("by-hand", 1800))
-        .await
-        .unwrap();
+    let reply = send(&cluster, &client, &cut("by-hand", 1800)).await;
     assert_eq!(reply.outcome, CommandOutcome::Done);
     let commit = tokio::spawn(async move {
         let insert = "INSERT INTO w VALUES ()";
-        writer.query_drop(insert).await.unwrap();
+        writer.run(insert).await;
         writer
     });
-    let waits = |server: &wire::ServerState| server.semi_sync.waiting > 0;
-    cluster
-        .wait_for_server(0, "a commit that waits", waits)
-        .await;
-    let undone = send_to_primary(&cluster, &client, &FaultRequest::Undo)
-        .await
-        .unwrap();
+    cluster.wait_for_blocked_commit(0).await;
+    let undone = send(&cluster, &client, &FaultRequest::Undo).await;
     assert_eq!(undone.outcome, CommandOutcome::Done);
     let mut writer = timeout(WAIT_TIMEOUT, commit).await.unwrap().unwrap();
-    send_to_primary(&cluster, &client, &cut("by-timer", 1))
-        .await
-        .unwrap();
+    send(&cluster, &client, &cut("by-timer", 1)).await;
     let insert = writer.query_drop("INSERT INTO w VALUES ()");
     timeout(WAIT_TIMEOUT, insert).await.unwrap().unwrap();
     let faults = wait_for_faults(&cluster, &client, |faults| faults.active.is_empty()).await;
@@ -400,12 +352,9 @@ async fn settings_fault_is_reported_and_ends_when_reverted() {
     let settings = vec!["relay_log_purge".to_owned()];
     cluster.execute(1, Command::PutBack { settings }).await;
     assert_eq!(look().await.active.len(), 1, "half of it");
-    let freeze = Command::Freeze {
-        id: "closed-again".to_owned(),
-        wait_milliseconds: 1000,
-        target: None,
-    };
-    cluster.execute(1, freeze).await;
+    cluster
+        .execute(1, freeze_command("closed-again", 1000))
+        .await;
     let deadline = Instant::now() + WAIT_TIMEOUT;
     while !look().await.active.is_empty() {
         assert!(

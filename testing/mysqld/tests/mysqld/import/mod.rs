@@ -23,9 +23,7 @@ async fn dump_is_imported_or_refused_before_writing() {
     let source = Source::start().await;
     source.query(include_str!("source.sql"));
     let cluster = Cluster::start_writable(2).await;
-    cluster
-        .wait_for_server(0, "the account", |server| server.app_ready)
-        .await;
+    cluster.wait_for_app_ready(0).await;
     let primary = AgentClient(&cluster, 0);
     lists_obstacles(&source, &primary).await;
     source.query("DROP DATABASE broken");

@@ -58,9 +58,7 @@ impl dump::Client for NoTrial {
 
 async fn start_cluster() -> Cluster {
     let cluster = Cluster::start_writable(1).await;
-    cluster
-        .wait_for_server(0, "the account", |server| server.app_ready)
-        .await;
+    cluster.wait_for_app_ready(0).await;
     cluster
 }
 

@@ -6,9 +6,9 @@ use std::{collections::BTreeMap, time::Duration};
 use super::{
     MOVED,
     client::{CLOSED, Client, Eof},
-    closed_total, count, eventually, reset_schema,
+    closed_total, count, reset_schema,
 };
-use crate::tier::{Cluster, proxy::Proxy};
+use crate::tier::{Cluster, proxy::Proxy, wait::eventually};
 
 const CAUSES: [&str; 17] = [
     "busy",

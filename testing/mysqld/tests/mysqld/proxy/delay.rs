@@ -155,11 +155,7 @@ async fn failover_does_not_wait_for_a_stopped_proxy() {
     let pinned = pinned_session(&proxy).await;
     // Applying the relay log must not count towards the duration.
     let executed = cluster.query_server(0).await.executed;
-    cluster
-        .wait_for_server(1, "the schema", |server| {
-            server.executed.contains(&executed)
-        })
-        .await;
+    cluster.wait_for_executed(1, &executed).await;
     proxy.signal(Signal::SIGSTOP);
     cluster.kill_mysqld(0).await;
     cluster.increment_epoch();

@@ -5,16 +5,16 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use futures::future::join_all;
 use mysql_async::prelude::Queryable;
 use nix::sys::signal::Signal;
-use wire::{Command, CommandOutcome};
 
 use super::{
     MOVED, Transport, WAITING, administer, assert_no_mismatches, backend_transport,
     cases::{Case, check, closed, equal_or_closed, moves},
     client::{CLOSED, Client, Eof},
-    closed_total, connect_driver, count, eventually, logins_total, reset_schema, start_cluster,
-    wait_for_count,
+    closed_total, connect_driver, count, logins_total, reset_schema, start_cluster, wait_for_count,
 };
-use crate::tier::{Cluster, WAIT_TIMEOUT, proxy::Proxy};
+use crate::tier::commands::{assert_refused, freeze_command};
+use crate::tier::wait::{eventually, wait_until};
+use crate::tier::{Cluster, WAIT_TIMEOUT, proxy::Proxy, sql::Sql};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn switchover_is_only_a_pause_for_sessions_and_logins() {
@@ -29,7 +29,7 @@ async fn switchover_is_only_a_pause_for_sessions_and_logins() {
         let session = connect_driver(&cluster, &proxy, APP, transport);
         let mut session = session.await.unwrap();
         let setup = "USE shop; SET time_zone = '+02:00'";
-        session.query_drop(setup).await.unwrap();
+        session.run_verbatim(setup).await;
         let insert = session.prep("INSERT INTO w VALUES (?)").await.unwrap();
         sessions.push((session, insert, id, transport));
     }
@@ -42,8 +42,8 @@ async fn switchover_is_only_a_pause_for_sessions_and_logins() {
     let writes = sessions.into_iter().map(async |session| {
         let (mut session, insert, id, transport) = session;
         session.exec_drop(insert, (id,)).await.unwrap();
-        let state = session.query_first("SELECT @@server_id, @@time_zone").await;
-        assert_eq!(state.unwrap(), Some((101, "+02:00".to_owned())));
+        let state: (u32, String) = session.value("SELECT @@server_id, @@time_zone").await;
+        assert_eq!(state, (101, "+02:00".to_owned()));
         assert_eq!(backend_transport(&mut session).await, transport);
     });
     let login = connect_driver(&cluster, &proxy, APP, Transport::Tls);
@@ -54,7 +54,7 @@ async fn switchover_is_only_a_pause_for_sessions_and_logins() {
     let (_, login, ()) = tokio::join!(join_all(writes), login, switchover);
 
     let mut login = login.unwrap();
-    let rows: Vec<u32> = login.query("SELECT id FROM shop.w").await.unwrap();
+    let rows: Vec<u32> = login.rows("SELECT id FROM shop.w").await;
     assert_eq!(rows, [1, 2]);
     assert_eq!((count(&proxy, MOVED), count(&proxy, WAITING)), (2, 0));
     assert!(count(&proxy, "katazuke_proxy_pause_seconds_count") > 0);
@@ -408,7 +408,7 @@ async fn busy_writers_see_no_error_and_no_write_is_lost_or_repeated() {
             cluster.switch_over(primary, 1 - primary).await;
             let target = commits.load(Ordering::SeqCst) + 50;
             let has_progressed = async || commits.load(Ordering::SeqCst) >= target;
-            assert!(eventually(WAIT_TIMEOUT, has_progressed).await, "no writes");
+            wait_until("writes", has_progressed).await;
         }
         is_finished.store(true, Ordering::SeqCst);
     };
@@ -460,14 +460,8 @@ async fn sessions_resume_on_the_old_primary_after_an_aborted_switchover() {
     let mut blocker = Client::connect(cluster.instances[0].mysql_port).await;
     blocker.execute("LOCK TABLES loaded WRITE").await;
     cluster.increment_version();
-    let freeze = Command::Freeze {
-        id: "blocked".to_owned(),
-        wait_milliseconds: 1000,
-        target: None,
-    };
-    let outcome = cluster.send(0, freeze).await.outcome;
-    let is_refused = matches!(outcome, CommandOutcome::Refused { .. });
-    assert!(is_refused, "{outcome:?}");
+    let reply = cluster.send(0, freeze_command("blocked", 1000)).await;
+    assert_refused(&reply.outcome);
     blocker.execute("UNLOCK TABLES").await;
     for (client, query, expected) in &mut sessions {
         assert_eq!(client.row(query).await, *expected, "{query}");
@@ -557,12 +551,12 @@ async fn kill_with_the_handshake_id_reaches_only_its_session_through_any_proxy()
 
 /// Waits until exactly these statements are in `SLEEP()`.
 async fn wait_for_sleepers(cluster: &Cluster, primary: usize, expected: &str) {
-    let mut admin = cluster.instances[primary].admin_client().await.unwrap();
+    let mut admin = cluster.admin(primary).await;
     let query = "SELECT IFNULL(GROUP_CONCAT(info ORDER BY info), '') \
                  FROM performance_schema.processlist WHERE state = 'User sleep' AND db = 'main'";
     let mut actual = String::new();
     eventually(WAIT_TIMEOUT, async || {
-        actual = admin.query_first(query).await.unwrap().unwrap();
+        actual = admin.value(query).await;
         actual == expected
     })
     .await;

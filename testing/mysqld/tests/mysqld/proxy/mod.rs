@@ -11,11 +11,9 @@ mod programs;
 mod protocol;
 mod variables;
 
-use std::time::{Duration, Instant};
+use mysql_async::{Conn, OptsBuilder, SslOpts};
 
-use mysql_async::{Conn, OptsBuilder, SslOpts, prelude::Queryable};
-
-use crate::tier::{Cluster, WAIT_TIMEOUT, proxy::Proxy};
+use crate::tier::{Cluster, WAIT_TIMEOUT, proxy::Proxy, sql::Sql, wait::eventually};
 
 const MOVED: &str = "katazuke_proxy_sessions_moved_total";
 const SESSIONS: &str = "katazuke_proxy_sessions";
@@ -40,9 +38,9 @@ async fn reset_schema(cluster: &Cluster, primary: usize) {
 
 /// Runs statements with all privileges. Each ends with a semicolon at the end of a line.
 async fn administer(cluster: &Cluster, ordinal: usize, script: &str) {
-    let mut admin = cluster.instances[ordinal].admin_client().await.unwrap();
+    let mut admin = cluster.admin(ordinal).await;
     for statement in script.split_terminator(";\n") {
-        admin.query_drop(statement).await.expect(statement);
+        admin.run_verbatim(statement).await;
     }
 }
 
@@ -68,8 +66,9 @@ async fn connect_driver(
 
 /// Returns the transport between the proxy and mysqld.
 async fn backend_transport(connection: &mut Conn) -> Transport {
-    let status = connection.query_first("SHOW SESSION STATUS LIKE 'Ssl_cipher'");
-    let (_, cipher): (String, String) = status.await.unwrap().unwrap();
+    let (_, cipher): (String, String) = connection
+        .value("SHOW SESSION STATUS LIKE 'Ssl_cipher'")
+        .await;
     if cipher.is_empty() {
         Transport::Plaintext
     } else {
@@ -88,18 +87,6 @@ fn logins_total(result: &str) -> String {
 /// Returns the value of a counter or of a gauge that counts.
 fn count(proxy: &Proxy, series: &str) -> usize {
     proxy.metric(series).to_string().parse().unwrap()
-}
-
-/// Waits until `is_done` returns true, and returns false if it does not within `patience`.
-pub(crate) async fn eventually(patience: Duration, mut is_done: impl AsyncFnMut() -> bool) -> bool {
-    let deadline = Instant::now() + patience;
-    while !is_done().await {
-        if Instant::now() > deadline {
-            return false;
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    true
 }
 
 async fn wait_for_count(proxy: &Proxy, series: &str, expected: usize) {

@@ -9,14 +9,14 @@ use nix::sys::{
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use wire::forecast::Forecast;
-use wire::{Command, CommandOutcome};
 
 use super::{
     MOVED, SESSIONS, Transport, WAITING, administer,
     client::{CLOSED, Client},
-    closed_total, connect_driver, count, eventually, start_cluster, wait_for_count,
+    closed_total, connect_driver, count, start_cluster, wait_for_count,
 };
-use crate::tier::{Cluster, WAIT_TIMEOUT, proxy::Proxy};
+use crate::tier::commands::{assert_refused, freeze_command};
+use crate::tier::{Cluster, WAIT_TIMEOUT, proxy::Proxy, sql::Sql, wait::eventually};
 
 const CONCURRENT_CLIENTS: usize = 16;
 
@@ -83,21 +83,15 @@ async fn saved_sessions_survive_an_abort_and_keep_later_changes() {
     pinned.execute("CALL create_temporary()").await;
     let rotated = connect_driver(&cluster, &proxy, ("rotated", ""), Transport::Plaintext);
     let mut rotated = rotated.await.unwrap();
-    rotated.query_drop("SET PASSWORD = 'new'").await.unwrap();
+    rotated.run("SET PASSWORD = 'new'").await;
     let mut pool = open_pool(&proxy, POOL).await;
 
     // Without a target there is no look-ahead, so the lock is met only after the hold.
     let mut blocker = Client::connect(cluster.instances[0].mysql_port).await;
     blocker.execute("LOCK TABLES loaded WRITE").await;
     cluster.increment_version();
-    let freeze = Command::Freeze {
-        id: "blocked".to_owned(),
-        wait_milliseconds: 1000,
-        target: None,
-    };
-    let outcome = cluster.send(0, freeze).await.outcome;
-    let is_refused = matches!(outcome, CommandOutcome::Refused { .. });
-    assert!(is_refused, "{outcome:?}");
+    let reply = cluster.send(0, freeze_command("blocked", 1000)).await;
+    assert_refused(&reply.outcome);
     blocker.execute("UNLOCK TABLES").await;
     assert_eq!(pinned.row("SELECT COUNT(*) FROM scratch").await, "0");
     rotated.ping().await.unwrap();
@@ -130,9 +124,7 @@ async fn terminating_primary_lets_idle_sessions_be_saved_first() {
     let proxy = Proxy::start(&cluster).await;
     let mut pool = open_pool(&proxy, 120).await;
     cluster.instances[0].signal_agent(Signal::SIGTERM);
-    cluster
-        .wait_for_state(0, "the termination", |state| state.terminating)
-        .await;
+    cluster.wait_for_termination(0).await;
     cluster.freeze(0).await;
     // A session that has released its connection takes no part in the hold.
     assert!(count(&proxy, WAITING) < pool.len());
@@ -207,7 +199,7 @@ async fn closed_session_is_told_only_of_a_statement_that_was_not_sent() {
     let open = async |transport, setup| {
         let session = connect_driver(&cluster, &proxy, ("tester", ""), transport);
         let mut session = session.await.unwrap();
-        session.query_drop(setup).await.unwrap();
+        session.run_verbatim(setup).await;
         session
     };
     let is_unsent = |result: &mysql_async::Result<()>| {

@@ -1,10 +1,8 @@
 //! Stored objects that observe their connection close the sessions that can reach them, and no others.
 
-use mysql_async::prelude::Queryable;
-
 use super::client::{CLOSED, Client, Eof};
-use super::{administer, closed_total, eventually, start_cluster, wait_for_count};
-use crate::tier::{Cluster, WAIT_TIMEOUT, proxy::Proxy};
+use super::{administer, closed_total, start_cluster, wait_for_count};
+use crate::tier::{Cluster, WAIT_TIMEOUT, proxy::Proxy, sql::Sql, wait::eventually};
 
 const TENANTS: &str = "USE other;
 CREATE TABLE context (id BIGINT PRIMARY KEY, tenant INT);
@@ -89,8 +87,7 @@ async fn a_cursor_count_and_a_harmless_trigger_close_no_session() {
     administer(&cluster, 0, trigger).await;
     wait_for_warning(&cluster, Some("trigger main.Log uses CONNECTION_ID().")).await;
     let (instance, names) = (&cluster.instances[0], br#"["ma*.`log`"]"#.to_vec());
-    let response = instance.post(&instance.operator, wire::PATH_HARMLESS_OBJECTS, names);
-    assert_eq!(response.await.unwrap().0, 200);
+    instance.call(wire::PATH_HARMLESS_OBJECTS, names).await;
     wait_for_warning(&cluster, None).await;
     assert_eq!(
         closed_users(&cluster, &proxy, 0, &["tester"]).await,
@@ -222,9 +219,9 @@ CREATE FUNCTION g(id INT) RETURNS INT NO SQL BEGIN KILL id; RETURN 1; END",
 
     // Each instance reads the exact text of a procedure only once.
     let reads = async |ordinal: usize| {
-        let mut admin = cluster.instances[ordinal].admin_client().await.unwrap();
+        let mut admin = cluster.admin(ordinal).await;
         let query = "SHOW GLOBAL STATUS LIKE 'Com_show_create_proc'";
-        let (_, count): (String, u32) = admin.query_first(query).await.unwrap().unwrap();
+        let (_, count): (String, u32) = admin.value(query).await;
         count
     };
     let first_scan = reads(0).await;

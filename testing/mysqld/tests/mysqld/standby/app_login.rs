@@ -2,16 +2,14 @@
 
 use std::fs;
 
-use mysql_async::{Conn, OptsBuilder, prelude::Queryable};
+use mysql_async::{Conn, OptsBuilder};
 use wire::application::Logins;
 use wire::source::SeedMethod;
 use wire::sql_object::{Operation, PATH, Request, Sensitive};
 use wire::{AgentState, Command};
 
-use crate::tier::backup::wait_until;
 use crate::tier::source::{Release, Source};
-use crate::tier::wrappers::client_program;
-use crate::tier::{CLUSTER_UID, Cluster};
+use crate::tier::{CLUSTER_UID, Cluster, sql::Sql, wait::wait_until, wrappers::client_program};
 
 const CREATE_APP: &str =
     r#"CREATE USER app IDENTIFIED BY 'East-1' ATTRIBUTE '{"katazuke_app": "current"}'"#;
@@ -39,10 +37,10 @@ async fn another_login_postpones_a_demotion_but_no_promotion() {
         .run(r#"CREATE USER jobs IDENTIFIED BY 'East-2' ATTRIBUTE '{"katazuke_user": "db/jobs"}'"#)
         .await;
     let standby = Cluster::start_standby(&source, SeedMethod::Clone).await;
-    let mut admin = standby.instances[0].admin_client().await.unwrap();
+    let mut admin = standby.admin(0).await;
     let mut wait_for_verdict = async |expected: bool| {
         wait_until("the announcement", async || {
-            admin.query_first(BLOCKS_DEMOTION).await.unwrap() == Some(expected)
+            admin.value::<bool>(BLOCKS_DEMOTION).await == expected
         })
         .await;
     };
@@ -150,9 +148,9 @@ async fn migrated_account_keeps_its_password(plugin: &str) {
     run("new", "CREATE TABLE shop.t (id INT PRIMARY KEY)");
     run("old", "INSERT INTO shop.t VALUES (1)");
 
-    let mut admin = standby.instances[0].admin_client().await.unwrap();
+    let mut admin = standby.admin(0).await;
     let revoke = "REVOKE ALL ON shop.* FROM app";
-    admin.query_drop(revoke).await.unwrap();
+    admin.run(revoke).await;
     standby.execute(0, Command::EnsureApp).await;
     run("new", "INSERT INTO shop.t VALUES (2)");
     run("old", "INSERT INTO shop.t VALUES (3)");
@@ -161,8 +159,7 @@ async fn migrated_account_keeps_its_password(plugin: &str) {
     standby.execute(0, Command::EnsureApp).await;
     run("newer", "INSERT INTO shop.t VALUES (4)");
     let query = "SELECT plugin FROM mysql.user WHERE user='app'";
-    let current: Option<String> = admin.query_first(query).await.unwrap();
-    assert_eq!(current.as_deref(), Some(plugin));
+    assert_eq!(admin.value::<String>(query).await, plugin);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,18 +4,17 @@ use mysql_async::prelude::Queryable;
 use wire::source::{Comparison, SeedMethod, SourceLink, SourceState};
 
 use super::compare::{assert_equal, corrupt, mirror_test_accounts};
-use crate::tier::Cluster;
-use crate::tier::backup::wait_until;
 use crate::tier::source::{Release, Source};
+use crate::tier::{Cluster, sql::Sql, wait::wait_until};
 
 const ER_OPTION_PREVENTS_STATEMENT: u16 = 1290;
 
 /// Follows the guide. The statement is logged, so that it would reach the standby's replicas.
 async fn correct(standby: &Cluster, statement: &str) {
-    let mut admin = standby.instances[0].admin_client().await.unwrap();
+    let mut admin = standby.admin(0).await;
     wait_until("the correction", async || {
         let allow = "SET GLOBAL super_read_only=OFF";
-        admin.query_drop(allow).await.unwrap();
+        admin.run(allow).await;
         match admin.query_drop(statement).await {
             Ok(()) => true,
             Err(mysql_async::Error::Server(it)) if it.code == ER_OPTION_PREVENTS_STATEMENT => false,

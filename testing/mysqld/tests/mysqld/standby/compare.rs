@@ -8,10 +8,9 @@ use tokio::task::block_in_place;
 use wire::source::{
     COMPARE_EXIT_DIFFERENT, COMPARE_EXIT_INCOMPLETE, Comparison, SeedMethod, SourceLink,
 };
-use wire::{AgentState, MysqldState};
 
-use crate::tier::Cluster;
 use crate::tier::source::{Release, Source};
+use crate::tier::{Cluster, sql::Sql};
 
 /// Creates `d.digits`, from whose joins the tests fill their tables.
 const DIGITS: &str = "CREATE DATABASE d; USE d; CREATE TABLE digits (n INT PRIMARY KEY); \
@@ -26,15 +25,15 @@ async fn start_standby(source: &Source, seed: SeedMethod) -> Cluster {
 }
 
 pub(super) async fn mirror_test_accounts(source: &Source, standby: &Cluster) {
-    let mut admin = standby.instances[0].admin_client().await.unwrap();
+    let mut admin = standby.admin(0).await;
     let hexadecimal = "SET print_identified_with_as_hex=ON";
-    admin.query_drop(hexadecimal).await.unwrap();
+    admin.run(hexadecimal).await;
     for (user, grant) in [
         ("auditor", "SELECT ON *.* TO auditor@localhost"),
         ("hand", "ALL ON *.* TO hand@localhost WITH GRANT OPTION"),
     ] {
         let show = format!("SHOW CREATE USER {user}@localhost");
-        let create: String = admin.query_first(show).await.unwrap().unwrap();
+        let create: String = admin.value(show).await;
         let statements = format!("SET sql_log_bin=0; {create}; GRANT {grant}");
         source.run(&statements).await;
     }
@@ -88,12 +87,12 @@ async fn published_result(standby: &Cluster) -> Comparison {
 
 /// Changes the standby without a trace in its binary log.
 pub(super) async fn corrupt(standby: &Cluster, statement: &str) {
-    let mut admin = standby.instances[0].admin_client().await.unwrap();
-    admin.query_drop("SET sql_log_bin=0").await.unwrap();
+    let mut admin = standby.admin(0).await;
+    admin.run("SET sql_log_bin=0").await;
     loop {
         // The agent turns this on again at any moment.
         let allow = "SET GLOBAL super_read_only=OFF";
-        admin.query_drop(allow).await.unwrap();
+        admin.run(allow).await;
         match admin.query_drop(statement).await {
             Err(mysql_async::Error::Server(error)) if error.code == 1290 => {}
             result => return result.unwrap(),
@@ -124,10 +123,8 @@ async fn one_changed_bit_in_a_million_rows_is_found_and_remembered() {
     // A new comparison would now find no difference.
     corrupt(&standby, flip).await;
     standby.stop(0).await;
-    standby.instances[0].kill_agent();
-    standby.instances[0].start();
-    let is_gated = |state: &AgentState| matches!(state.mysqld, MysqldState::Gated { .. });
-    standby.wait_for_state(0, "the new agent", is_gated).await;
+    standby.instances[0].restart_agent();
+    standby.wait_until_gated(0).await;
     standby.increment_version();
     standby.open_standby().await;
     assert_eq!(Some(published_result(&standby).await), before.comparison);
@@ -341,9 +338,7 @@ async fn writes_and_ddl_raise_no_false_alarm_and_hide_no_difference() {
     let rounds = AtomicU64::new(0);
     let write = async |mut root: Conn, statements: &str| {
         while !is_done.load(Ordering::Relaxed) {
-            for statement in statements.split(';') {
-                root.query_drop(statement).await.unwrap();
-            }
+            root.run(statements).await;
             rounds.fetch_add(1, Ordering::Relaxed);
             // Bounds the standby's lag.
             standby.wait_until_applied_from(&source).await;

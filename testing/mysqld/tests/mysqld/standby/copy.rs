@@ -12,13 +12,12 @@ use wire::source::{SeedMethod, SourceLink, SourceState};
 use super::compare::{self, mirror_test_accounts};
 use crate::tier::source::{Release, Source};
 use crate::tier::writers::{Writers, assert_rows_present, wait_for_writes};
-use crate::tier::{Cluster, wrappers::client_program};
+use crate::tier::{Cluster, sql::Sql, wrappers::client_program};
 
 const NUMBERS: &str = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<1000)";
 
 async fn select(standby: &Cluster, query: &str) -> String {
-    let mut admin = standby.instances[0].admin_client().await.unwrap();
-    admin.query_first(query).await.unwrap().unwrap()
+    standby.value(0, query).await
 }
 
 async fn start_writers(source: &Source, count: usize) -> Writers {
@@ -119,8 +118,7 @@ async fn members_that_mysql_misprints_are_copied_even_if_unused() {
         )
         .await;
     let config = source.config(SeedMethod::Logical);
-    let mut standby = Cluster::unstarted_standby(&source, &config).await;
-    standby.begin_copy().await;
+    let standby = Cluster::start_copying(&source, &config).await;
     let is_named = |it: &wire::AgentState| it.job_failure.iter().any(|it| it.contains(": d.t."));
     standby.wait_for_state(0, "the obstacle", is_named).await;
     source
@@ -202,8 +200,7 @@ async fn a_json_value_that_sql_cannot_recreate_fails_the_copy() {
         )
         .await;
     let config = source.config(SeedMethod::Logical);
-    let mut standby = Cluster::unstarted_standby(&source, &config).await;
-    standby.begin_copy().await;
+    let standby = Cluster::start_copying(&source, &config).await;
     let message = "d.t: a document in the JSON column j has a binary value";
     let is_named = |it: &wire::AgentState| {
         let mut failures = it.job_failure.iter();
@@ -255,7 +252,7 @@ async fn the_lock_waits_for_a_long_query_and_names_it() {
     let writers = start_writers(&source, 1).await;
     let mut owner = source.root().await;
     let gtid = "SET gtid_next='aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa:1'";
-    owner.query_drop(gtid).await.unwrap();
+    owner.run(gtid).await;
     let mut slow = source.root().await;
     let id = slow.id();
     let query = tokio::spawn(async move {
@@ -263,8 +260,7 @@ async fn the_lock_waits_for_a_long_query_and_names_it() {
             .await
     });
     let config = source.config(SeedMethod::Logical);
-    let mut standby = Cluster::unstarted_standby(&source, &config).await;
-    standby.begin_copy().await;
+    let standby = Cluster::start_copying(&source, &config).await;
     let named = format!("connection {id} of root has finished: SELECT `SLEEP`");
     let is_named = |it: &wire::AgentState| it.job.iter().any(|job| job.stage.contains(&named));
     standby
@@ -293,8 +289,7 @@ async fn a_busy_source_without_the_lock_is_migrated_despite_a_lost_connection() 
     let writers = start_writers(&source, 4).await;
     let mut config = source.config(SeedMethod::Logical);
     config.mebibytes_per_second = Some(2);
-    let mut standby = Cluster::unstarted_standby(&source, &config).await;
-    standby.begin_copy().await;
+    let standby = Cluster::start_copying(&source, &config).await;
     let is_copying = |it: &wire::AgentState| it.job.iter().any(|job| job.percent.is_some());
     standby.wait_for_state(0, "rows", is_copying).await;
     let reader = "SELECT id FROM information_schema.processlist WHERE info LIKE 'SELECT `i`%'";
@@ -317,9 +312,9 @@ async fn a_busy_source_without_the_lock_is_migrated_despite_a_lost_connection() 
     standby.wait_for_source("CaughtUp", is_caught_up).await;
     standby.set_standby(false);
     standby.enable_writes(0, 0).await;
-    let mut admin = standby.instances[0].admin_client().await.unwrap();
+    let mut admin = standby.admin(0).await;
     let write = "USE shop; INSERT INTO d.keyless VALUES (0, '')";
-    admin.query_drop(write).await.unwrap();
+    admin.run_verbatim(write).await;
     assert_rows_present(&acknowledged, &mut admin).await;
 }
 
@@ -334,8 +329,7 @@ async fn the_copy_gives_way_to_ddl_that_waits_for_it() {
         .await;
     let mut config = source.config(SeedMethod::Logical);
     config.mebibytes_per_second = Some(1);
-    let mut standby = Cluster::unstarted_standby(&source, &config).await;
-    standby.begin_copy().await;
+    let standby = Cluster::start_copying(&source, &config).await;
     let is_copying = |it: &wire::AgentState| it.job.iter().any(|job| job.percent.is_some());
     standby.wait_for_state(0, "rows", is_copying).await;
     source
@@ -379,14 +373,14 @@ async fn assert_copy_is_exact(release: Release, seed: SeedMethod, profile: Profi
     let mut root = source.root().await;
     let conversions = "SELECT CONCAT('ALTER TABLE `', table_schema, '`.`', table_name, \
          '` ENGINE=InnoDB') FROM information_schema.tables WHERE engine IN ('MEMORY', 'MyISAM')";
-    for statement in root.query::<String, _>(conversions).await.unwrap() {
+    for statement in root.rows::<String>(conversions).await {
         source.run(&statement).await;
     }
     let writers = start_writers(&source, 1).await;
     let mut standby = Cluster::unstarted_standby(&source, &source.config(seed)).await;
     standby.instances[0].apply_profile(profile);
     standby.begin_copy().await;
-    let prepared: Vec<(u64, usize, usize, String)> = root.query("XA RECOVER").await.unwrap();
+    let prepared: Vec<(u64, usize, usize, String)> = root.rows("XA RECOVER").await;
     if seed == SeedMethod::Logical && !prepared.is_empty() {
         let is_waiting = |it: &wire::AgentState| it.job.iter().any(|job| job.stage.contains("XA"));
         standby.wait_for_state(0, "the wait", is_waiting).await;

@@ -5,9 +5,8 @@ use mysql_async::{Conn, prelude::Queryable};
 use wire::source::{Comparison, SeedMethod, SourceLink, SourceState, Writers};
 
 use super::compare::{assert_equal, compare, mirror_test_accounts};
-use crate::tier::Cluster;
-use crate::tier::backup::wait_until;
 use crate::tier::source::{Release, Source};
+use crate::tier::{Cluster, sql::Sql, wait::wait_until};
 
 const SETUP: &str = "REVOKE BACKUP_ADMIN, RELOAD ON *.* FROM copier; GRANT PROCESS ON *.* TO copier;
     CREATE USER rdsadmin@localhost; GRANT ALL ON *.* TO rdsadmin@localhost; CREATE USER cloudsqlreplica;
@@ -96,10 +95,7 @@ async fn assert_writers_are_named(source: &Source, standby: &Cluster) {
     source
         .run("ALTER USER dba, batch ACCOUNT LOCK; REVOKE SUPER ON *.* FROM batch")
         .await;
-    batch
-        .query_drop("INSERT INTO d.t (id) VALUES (3)")
-        .await
-        .unwrap();
+    batch.run("INSERT INTO d.t (id) VALUES (3)").await;
     wait_for_writers(standby, "sessions can write: batch.", "'dba'").await;
     source.run(&format!("KILL {}", batch.id())).await;
     wait_until_promotable(standby).await;
@@ -108,7 +104,7 @@ async fn assert_writers_are_named(source: &Source, standby: &Cluster) {
         CREATE DEFINER=batch PROCEDURE d.p() INSERT INTO d.t (id) VALUES (4);
         CREATE DEFINER=batch EVENT d.e ON SCHEDULE AT NOW() + INTERVAL 1 DAY DO CALL d.p()";
     source.run(programs).await;
-    web.query_drop("CALL d.p()").await.unwrap();
+    web.run("CALL d.p()").await;
     wait_for_writers(standby, "definer: event d.e, procedure d.p.", "sessions").await;
     source
         .run("REVOKE CONNECTION_ADMIN ON *.* FROM batch")
@@ -153,7 +149,7 @@ async fn a_write_that_read_only_waits_for_is_seen_without_the_performance_schema
     let is_following = |link: &SourceLink| link.state == SourceState::Following;
     standby.wait_for_source("Following", is_following).await;
     let mut holder = source.root().await;
-    holder.query_drop("DO GET_LOCK('write', 0)").await.unwrap();
+    holder.run("DO GET_LOCK('write', 0)").await;
     let mut statements = Vec::new();
     for (user, statement, state) in [
         (
@@ -176,10 +172,7 @@ async fn a_write_that_read_only_waits_for_is_seen_without_the_performance_schema
         wait_until(state, async || source.select(&query).await != "0").await;
     }
     // Each sample has fewer than ten queries, and three samples would confirm a read-only source.
-    let mut count_queries = async || {
-        let row = holder.query_first::<(String, u64), _>("SHOW GLOBAL STATUS LIKE 'Com_select'");
-        row.await.unwrap().unwrap().1
-    };
+    let mut count_queries = async || holder.global_status("Com_select").await;
     let before = count_queries().await;
     wait_until("more samples", async || count_queries().await > before + 50).await;
     assert!(is_following(&standby.query_server(0).await.source.unwrap()));

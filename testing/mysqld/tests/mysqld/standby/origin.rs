@@ -3,17 +3,14 @@
 
 use std::{fs, process};
 
-use mysql_async::prelude::Queryable;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use wire::source::{Comparison, SeedMethod, SourceLink, SourceState, Upstream};
-use wire::{AgentState, MysqldState};
 
 use super::compare::{assert_equal, mirror_test_accounts};
-use crate::tier::Cluster;
-use crate::tier::instance::free_port;
 use crate::tier::source::{COPIER_PASSWORD, Release, Source};
+use crate::tier::{Cluster, instance::free_port};
 
 const TABLE: &str = "CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY)";
 const FREEZE: &str = "SET GLOBAL super_read_only=ON";
@@ -30,8 +27,7 @@ async fn insert(source: &Source, ids: impl Iterator<Item = u32>) {
 }
 
 async fn ids(standby: &Cluster) -> Vec<u32> {
-    let mut admin = standby.instances[0].admin_client().await.unwrap();
-    admin.query("SELECT id FROM d.t ORDER BY id").await.unwrap()
+    standby.rows(0, "SELECT id FROM d.t ORDER BY id").await
 }
 
 async fn wait_for(standby: &Cluster, state: SourceState) {
@@ -91,8 +87,7 @@ async fn start_behind_proxy(source: &Source) -> (Cluster, watch::Sender<u16>) {
     let (address, target) = watch::channel(source.port);
     let mut config = source.config(SEED);
     config.port = start_proxy(target).await;
-    let mut standby = Cluster::unstarted_standby(source, &config).await;
-    standby.begin_copy().await;
+    let standby = Cluster::start_copying(source, &config).await;
     standby.wait_for_copy().await;
     standby.open_standby().await;
     wait_for(&standby, SourceState::Following).await;
@@ -176,10 +171,8 @@ async fn wait_for_divergence(standby: &Cluster) {
 
 async fn restart(standby: &mut Cluster) {
     standby.stop(0).await;
-    standby.instances[0].kill_agent();
-    standby.instances[0].start();
-    let is_gated = |state: &AgentState| matches!(state.mysqld, MysqldState::Gated { .. });
-    standby.wait_for_state(0, "the new agent", is_gated).await;
+    standby.instances[0].restart_agent();
+    standby.wait_until_gated(0).await;
     standby.open_standby().await;
 }
 

@@ -186,8 +186,7 @@ async fn accounts_log_in_after_the_promotion_or_are_named() {
         INSTALL PLUGIN clone SONAME 'mysql_clone.so'";
     source.run(accounts).await;
     let config = source.config(SeedMethod::Clone);
-    let mut standby = Cluster::unstarted_standby(&source, &config).await;
-    standby.begin_copy().await;
+    let standby = Cluster::start_copying(&source, &config).await;
     let failure = wait_for_failure(&standby, "'app'@'%', 'legacy'@'%'").await;
     assert!(failure.contains("Add mysql_native_password: \"ON\""));
     standby.instances[0].append_to_my_cnf("mysql_native_password=ON");
@@ -236,8 +235,7 @@ async fn verifies_a_generated_certificate() {
 async fn the_statements_in_the_message_enable_gtids() {
     let source = Source::start(Release::Default, &["--gtid-mode=OFF"]).await;
     let config = source.config(SeedMethod::Logical);
-    let mut standby = Cluster::unstarted_standby(&source, &config).await;
-    standby.begin_copy().await;
+    let standby = Cluster::start_copying(&source, &config).await;
     let failure = wait_for_failure(&standby, "gtid_mode").await;
     let statements = failure.split("SET PERSIST ").skip(1);
     for assignment in statements.filter_map(|it| it.split([',', ';', '.']).next()) {

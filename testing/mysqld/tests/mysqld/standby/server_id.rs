@@ -1,10 +1,9 @@
 //! A standby and transactions or sources that have its own server ID.
 
-use mysql_async::prelude::Queryable;
 use wire::source::{SeedMethod, SourceLink, SourceState};
 
-use crate::tier::Cluster;
 use crate::tier::source::{Release, Source};
+use crate::tier::{Cluster, sql::Sql};
 
 /// As when the peer region returns a transaction that the instance has rolled back.
 #[tokio::test(flavor = "multi_thread")]
@@ -20,9 +19,9 @@ async fn applies_a_transaction_with_its_server_id_but_refuses_such_a_source() {
     source.run(&restore).await;
     source.run("INSERT INTO d.t VALUES (2)").await;
     standby.wait_until_applied_from(&source).await;
-    let mut admin = standby.instances[0].admin_client().await.unwrap();
+    let mut admin = standby.admin(0).await;
     let query = "SELECT @@server_id, id FROM d.t ORDER BY id";
-    let rows: Vec<(u32, u32)> = admin.query(query).await.unwrap();
+    let rows: Vec<(u32, u32)> = admin.rows(query).await;
     assert_eq!(rows, [(100, 1), (100, 2)]);
 
     source.stop().await;
@@ -35,6 +34,6 @@ async fn applies_a_transaction_with_its_server_id_but_refuses_such_a_source() {
     standby.wait_for_source("the refusal", is_refused).await;
     let query = "SELECT service_state FROM performance_schema.replication_connection_status \
          WHERE channel_name='katazuke_source'";
-    let receivers: Vec<String> = admin.query(query).await.unwrap();
+    let receivers: Vec<String> = admin.rows(query).await;
     assert_eq!(receivers, ["OFF"]);
 }

@@ -12,9 +12,7 @@ use crate::tier::source::{Release, Source};
 async fn assert_tenants_can_be_created_during_the_copy(release: Release) {
     let source = Source::start(release, &[]).await;
     source.run("CREATE USER shared").await;
-    let mut standby =
-        Cluster::unstarted_standby(&source, &source.config(SeedMethod::Logical)).await;
-    standby.begin_copy().await;
+    let standby = Cluster::start_copying(&source, &source.config(SeedMethod::Logical)).await;
     let is_copied = Cell::new(false);
     let create = async {
         let mut count = 0;
@@ -108,9 +106,7 @@ async fn the_preflight_opens_only_tables_that_may_have_a_defect() {
     source.run(objects).await;
     source.stop().await;
     source.resume().await;
-    let mut standby =
-        Cluster::unstarted_standby(&source, &source.config(SeedMethod::Logical)).await;
-    standby.begin_copy().await;
+    let standby = Cluster::start_copying(&source, &source.config(SeedMethod::Logical)).await;
     let is_named = |it: &AgentState| it.job_failure.iter().any(|it| it.contains(": d.words."));
     standby.wait_for_state(0, "the obstacle", is_named).await;
     let opened = "SELECT GROUP_CONCAT(DISTINCT object_name) FROM performance_schema.table_handles \

@@ -3,9 +3,10 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    sync::Arc,
-    sync::atomic::{AtomicU16, Ordering},
-    time::{Duration, Instant},
+    sync::{
+        Arc,
+        atomic::{AtomicU16, Ordering},
+    },
 };
 
 use backup::{BackupError, Command, Progress};
@@ -15,25 +16,15 @@ use tokio::{
     net::{TcpListener, TcpStream},
     sync::{oneshot, watch},
 };
-use wire::{
-    VolumeState,
-    backup::{ArchiverStatus, BackupSummary, RESTORE_FILE, RestoreSummary},
-};
+use wire::backup::{ArchiverStatus, BackupSummary, RESTORE_FILE, RestoreSummary};
 
+#[allow(unused_imports, reason = "only a benchmark uses this path")]
+pub use super::wait::wait_until;
 use super::{
     CLUSTER_UID, Cluster, WAIT_TIMEOUT,
     instance::Instance,
     wrappers::{User, write_mysqld_wrapper},
 };
-
-pub async fn wait_until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + WAIT_TIMEOUT;
-    let mut poll = tokio::time::interval(Duration::from_millis(50));
-    while !condition().await {
-        assert!(Instant::now() < deadline, "timed out waiting for {what}");
-        poll.tick().await;
-    }
-}
 
 pub fn parse(arguments: &[String]) -> Command {
     let command = Command::augment_subcommands(clap::Command::new("backup").no_binary_name(true));
@@ -271,17 +262,13 @@ impl Backups {
 /// Returns a cluster with one instance whose agent has not started.
 pub async fn unstarted_cluster() -> Cluster {
     let mut cluster = Cluster::start_empty(0).await;
-    let instance = Instance::new(cluster.directory.path(), cluster.ca(), 0);
-    cluster.instances.push(instance);
+    cluster.add_instance();
     cluster
 }
 
 pub async fn start_agent(cluster: &mut Cluster, ordinal: usize) {
     cluster.instances[ordinal].start();
-    let is_empty = |state: &wire::AgentState| state.volume == VolumeState::Empty;
-    cluster
-        .wait_for_state(ordinal, "empty volume", is_empty)
-        .await;
+    cluster.wait_for_empty_volume(ordinal).await;
 }
 
 /// A running archiver. Dropping it begins its shutdown.

@@ -1,7 +1,10 @@
 //! Sends commands to agents in place of the operator.
 
 use gtid::Uuid;
-use wire::{AgentState, Command, CommandOutcome, CommandRequest, CommandResponse, RecordRevision};
+use wire::{
+    AgentState, Command, CommandOutcome, CommandRequest, CommandResponse, RecordRevision,
+    RejectionReason,
+};
 
 use super::{CLUSTER_UID, Cluster, uuid_of};
 
@@ -62,6 +65,34 @@ impl Cluster {
         reply.state
     }
 
+    /// Sends a command and asserts that it continues in the background.
+    pub async fn start_job(&self, ordinal: usize, act: Command) {
+        let outcome = self.send(ordinal, act).await.outcome;
+        assert_eq!(outcome, CommandOutcome::Started);
+    }
+
+    pub async fn start_clone(&self, ordinal: usize, donor: usize) {
+        let donor = self.endpoint(donor).await;
+        self.start_job(ordinal, Command::Clone { donor }).await;
+    }
+
+    /// Points the replica at `source` without acknowledgements. The receiver may fail to connect.
+    pub async fn follow(&self, ordinal: usize, source: usize) {
+        let server = self.server(source).await;
+        let act = Command::Follow {
+            source: self.endpoint(source).await,
+            within: server.executed.union(&server.last_binlog_gtids),
+            acknowledge: false,
+        };
+        self.execute(ordinal, act).await;
+    }
+
+    /// Enables the acknowledgements of a replica.
+    pub async fn admit(&self, ordinal: usize, source: usize) {
+        let source = self.uuid(source).await;
+        self.execute(ordinal, Command::Admit { source }).await;
+    }
+
     /// Executes a command, allowing no peers to replicate from the instance.
     pub async fn execute_without_peers(&self, ordinal: usize, act: Command) {
         self.execute_with_peers(ordinal, &[], act).await;
@@ -90,4 +121,30 @@ impl Cluster {
         self.send_request(ordinal, peers, (uuid, self.record_version()), act)
             .await
     }
+}
+
+/// The freeze of an urgent switchover, which names no target.
+pub fn freeze_command(id: &str, wait_milliseconds: u64) -> Command {
+    Command::Freeze {
+        id: id.to_owned(),
+        wait_milliseconds,
+        target: None,
+    }
+}
+
+/// Returns the reason and the message.
+#[track_caller]
+pub fn assert_refused(outcome: &CommandOutcome) -> (RejectionReason, String) {
+    let CommandOutcome::Refused { refusal, message } = outcome.clone() else {
+        panic!("not refused: {outcome:?}")
+    };
+    (refusal, message)
+}
+
+/// Returns the message.
+#[track_caller]
+pub fn assert_refused_as(outcome: &CommandOutcome, expected: RejectionReason) -> String {
+    let (reason, message) = assert_refused(outcome);
+    assert_eq!(reason, expected, "{message}");
+    message
 }

@@ -8,8 +8,7 @@ impl Cluster {
     pub async fn configure_comparison(&self, settings: Settings) {
         for instance in &self.instances {
             let body = serde_json::to_vec(&settings).unwrap();
-            let response = instance.post(&instance.operator, PATH_SETTINGS, body).await;
-            assert_eq!(response.unwrap().0, 200);
+            instance.call(PATH_SETTINGS, body).await;
         }
     }
 

@@ -1,15 +1,13 @@
 //! Fixture in which instance 0 exited with unacknowledged transactions and instance 1 was promoted
 //! without them.
 
-use std::time::Duration;
-
 use gtid::{GtidSet, Uuid};
 use mysql_async::prelude::Queryable;
 use nix::sys::signal::Signal;
 use tokio::task::JoinSet;
 use wire::{AgentState, Command, CommandOutcome, CommandResponse, MysqldState, VolumeState};
 
-use super::{Cluster, WAIT_TIMEOUT, uuid_of};
+use super::{Cluster, sql::Sql, state::data_of, uuid_of, wait::retry, writers::CREATE_TABLE};
 
 pub struct FailedPrimary {
     pub cluster: Cluster,
@@ -35,12 +33,9 @@ impl FailedPrimary {
     /// Builds the fixture from an existing two-instance cluster.
     pub async fn from_cluster(cluster: Cluster, waiters: u64, signal: Signal) -> Self {
         let former_uuid = cluster.uuid(0).await;
-        let mut client = cluster.instances[0].client().await.unwrap();
-        client
-            .query_drop("CREATE TABLE IF NOT EXISTS w (id BIGINT PRIMARY KEY)")
-            .await
-            .unwrap();
-        client.query_drop("INSERT INTO w VALUES (0)").await.unwrap();
+        let mut client = cluster.app(0).await;
+        client.run(CREATE_TABLE).await;
+        client.run("INSERT INTO w VALUES (0)").await;
         cluster.increment_epoch();
         cluster.execute(1, Command::Fence).await;
         let before = cluster.query_server(0).await.last_binlog_gtids;
@@ -51,11 +46,7 @@ impl FailedPrimary {
             })
             .await;
         cluster.instances[0].signal_mysqld(signal);
-        let state = cluster
-            .wait_for_state(0, "gate", |state| {
-                matches!(state.mysqld, MysqldState::Gated { .. })
-            })
-            .await;
+        let state = cluster.wait_until_gated(0).await;
         let told = waiting.join_all().await;
         let lied = told.iter().filter(|told| told.is_ok()).count();
         let lies = signal != Signal::SIGKILL;
@@ -63,10 +54,7 @@ impl FailedPrimary {
         cluster.promote(1, 0).await;
         cluster.enable_writes(1, 0).await;
         let kept = cluster.query_server(1).await.executed;
-        let VolumeState::Data { on_disk } = state.volume else {
-            panic!("{:?}", state.volume)
-        };
-        let unacknowledged = on_disk.binlog.subtract(&kept);
+        let unacknowledged = data_of(&state).binlog.subtract(&kept);
         assert_eq!(
             unacknowledged.count(),
             u128::from(waiters),
@@ -103,30 +91,25 @@ impl FailedPrimary {
 
     /// Waits until mysqld has started and the agent has verified the rollback.
     pub async fn wait_until_running(&self) -> AgentState {
-        self.cluster
-            .wait_for_state(0, "what was booted", |state| {
-                matches!(state.mysqld, MysqldState::Running { .. })
-            })
-            .await
+        self.cluster.wait_until_running(0).await
     }
 
     /// Repeats the truncation command until mysqld runs, as the operator does, then starts
     /// replication.
     pub async fn truncate_and_attach(&self) {
-        let deadline = tokio::time::Instant::now() + WAIT_TIMEOUT;
-        loop {
+        retry(async || {
             let state = self.cluster.state(0).await;
             match state.mysqld {
-                MysqldState::Running { .. } => break,
+                MysqldState::Running { .. } => return Ok(()),
                 MysqldState::Starting => {}
                 MysqldState::Gated { .. } => {
                     let outcome = self.truncate_binlog().await.outcome;
                     assert_eq!(outcome, CommandOutcome::Started, "{state:#?}");
                 }
             }
-            assert!(tokio::time::Instant::now() < deadline, "{state:#?}");
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+            Err(format!("{state:#?}"))
+        })
+        .await;
         self.cluster.attach(0, 1).await;
     }
 }
@@ -136,7 +119,7 @@ type CommitResult = Result<(), mysql_async::Error>;
 async fn start_blocked_commits(cluster: &Cluster, waiters: u64) -> JoinSet<CommitResult> {
     let mut waiting = JoinSet::new();
     for id in 1..=waiters {
-        let mut client = cluster.instances[0].client().await.unwrap();
+        let mut client = cluster.app(0).await;
         waiting.spawn(async move {
             client
                 .query_drop(format!("INSERT INTO w VALUES ({id})"))

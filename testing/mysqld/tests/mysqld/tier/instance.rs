@@ -30,7 +30,7 @@ use tokio_rustls::TlsConnector;
 use wire::{AgentState, CommandRequest, CommandResponse, WatchFrame, layout};
 
 use super::wrappers::{User, write_mysqld_wrapper_for};
-use super::{CLUSTER_UID, WAIT_TIMEOUT, pki::TestCa};
+use super::{CLUSTER_UID, WAIT_TIMEOUT, pki::TestCa, wait::retry};
 
 /// A `katazuke` binary to run instead of the one of this checkout.
 pub static KATAZUKE_BINARY: OnceLock<String> = OnceLock::new();
@@ -269,25 +269,22 @@ impl Instance {
         process.wait().unwrap();
     }
 
+    pub fn restart_agent(&mut self) {
+        self.kill_agent();
+        self.start();
+    }
+
     pub fn signal_agent(&self, signal: Signal) {
         let pid = self.process.as_ref().unwrap().id();
         kill(Pid::from_raw(pid.try_into().unwrap()), signal).unwrap();
     }
 
     pub async fn wait_for_agent_exit(&mut self) -> ExitStatus {
-        let deadline = Instant::now() + WAIT_TIMEOUT;
-        loop {
-            if let Some(status) = self.process.as_mut().unwrap().try_wait().unwrap() {
-                self.process = None;
-                return status;
-            }
-            assert!(
-                Instant::now() < deadline,
-                "the agent of {} does not exit",
-                self.name
-            );
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        let process = self.process.as_mut().unwrap();
+        let running = || format!("the agent of {} does not exit", self.name);
+        let status = retry(async || process.try_wait().unwrap().ok_or_else(running)).await;
+        self.process = None;
+        status
     }
 
     pub fn mysqld_pid(&self) -> Pid {
@@ -358,6 +355,13 @@ impl Instance {
         let status = response.status().as_u16();
         let body = response.into_body().collect().await;
         Ok((status, body.map_err(|error| error.to_string())?.to_bytes()))
+    }
+
+    /// Sends a POST request as the operator, asserts status 200 and returns the response body.
+    pub async fn call(&self, path: &str, body: Vec<u8>) -> Bytes {
+        let (status, body) = self.post(&self.operator, path, body).await.unwrap();
+        assert_eq!(status, 200, "{}", String::from_utf8_lossy(&body));
+        body
     }
 
     pub async fn send_command(&self, order: &CommandRequest) -> CommandResponse {

@@ -12,7 +12,7 @@
 pub mod accounts;
 pub mod age_keys;
 pub mod backup;
-mod commands;
+pub mod commands;
 mod comparison;
 pub mod directory_store;
 pub mod failed_primary;
@@ -25,8 +25,11 @@ pub mod proxy;
 pub mod recover;
 pub mod segments;
 pub mod source;
+pub mod sql;
 pub mod standby;
+pub mod state;
 pub mod stores;
+pub mod wait;
 pub mod wrappers;
 pub mod writers;
 
@@ -39,7 +42,7 @@ use std::{
 };
 
 use gtid::{GtidSet, Uuid};
-use mysql_async::prelude::Queryable;
+use mysql_async::{Conn, prelude::Queryable};
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
 use wire::{
@@ -50,6 +53,8 @@ use wire::{
 use instance::Instance;
 use pki::TestCa;
 pub use program::katazuke;
+use sql::Sql;
+use state::server_of;
 
 pub const CLUSTER_UID: &str = "5b1fe0a4-0000-4000-8000-000000000000";
 
@@ -98,12 +103,15 @@ impl Cluster {
             topology: Mutex::new(None),
         };
         for ordinal in 0..count {
-            cluster
-                .wait_for_state(ordinal, "empty volume", |state| {
-                    state.volume == VolumeState::Empty
-                })
-                .await;
+            cluster.wait_for_empty_volume(ordinal).await;
         }
+        cluster
+    }
+
+    /// Starts `count` agents and bootstraps instance 0, which stays read-only.
+    pub async fn start_bootstrapped(count: usize) -> Self {
+        let cluster = Self::start_empty(count).await;
+        cluster.bootstrap().await;
         cluster
     }
 
@@ -124,13 +132,7 @@ impl Cluster {
         cluster.bootstrap().await;
         let k = u32::from(count > 1);
         for ordinal in 1..count {
-            let clone = Command::Clone {
-                donor: cluster.endpoint(0).await,
-            };
-            assert_eq!(
-                cluster.send(ordinal, clone).await.outcome,
-                CommandOutcome::Started
-            );
+            cluster.start_clone(ordinal, 0).await;
         }
         for ordinal in 1..count {
             cluster.join(ordinal, 0).await;
@@ -141,12 +143,34 @@ impl Cluster {
         cluster
     }
 
+    /// Starts a writable cluster. Also returns the application's session, which has created the
+    /// table `w`.
+    pub async fn start_with_table(count: usize) -> (Self, Conn) {
+        let cluster = Self::start_writable(count).await;
+        let mut client = cluster.app(0).await;
+        client.run("CREATE TABLE w (id BIGINT PRIMARY KEY)").await;
+        (cluster, client)
+    }
+
+    /// Adds an instance whose agent has not started.
+    pub fn add_instance(&mut self) -> &mut Instance {
+        let ordinal = self.instances.len();
+        let instance = Instance::new(self.directory.path(), &self.ca, ordinal);
+        self.instances.push(instance);
+        &mut self.instances[ordinal]
+    }
+
+    /// Makes an added instance, whose agent runs, a peer and a replica of instance 0.
+    pub async fn provision_replica(&self, ordinal: usize) {
+        self.increment_version();
+        self.execute(0, Command::Peers).await;
+        self.start_clone(ordinal, 0).await;
+        self.join(ordinal, 0).await;
+    }
+
     /// Initializes the data directory of instance 0.
     pub async fn initialize(&self) -> AgentState {
-        assert_eq!(
-            self.send(0, Command::Initialise).await.outcome,
-            CommandOutcome::Started
-        );
+        self.start_job(0, Command::Initialise).await;
         self.wait_for_state(0, "data", |state| {
             matches!(state.volume, VolumeState::Data { .. }) && state.job.is_none()
         })
@@ -157,14 +181,8 @@ impl Cluster {
     pub async fn bootstrap(&self) {
         self.initialize().await;
         self.boot(0).await;
-        self.execute(
-            0,
-            Command::Promote {
-                until: GtidSet::default(),
-                k: 0,
-            },
-        )
-        .await;
+        let until = GtidSet::default();
+        self.execute(0, Command::Promote { until, k: 0 }).await;
     }
 
     /// Waits for the clone to finish, then starts the instance as a semi-sync replica.
@@ -186,38 +204,19 @@ impl Cluster {
     }
 
     pub async fn start_replication(&self, ordinal: usize, source: usize) {
-        let server = self.server(source).await;
-        let within = server.executed.union(&server.last_binlog_gtids);
-        let act = Command::Follow {
-            source: self.endpoint(source).await,
-            within,
-            acknowledge: false,
-        };
-        self.execute(ordinal, act).await;
-        self.wait_for_server(ordinal, "receiver attached", |server| {
-            server
-                .replication
-                .as_ref()
-                .is_some_and(|r| r.receiver == wire::ReceiverState::Yes)
-        })
-        .await;
+        self.follow(ordinal, source).await;
+        self.wait_for_receiver(ordinal).await;
     }
 
     pub async fn boot(&self, ordinal: usize) -> AgentState {
         self.execute(ordinal, Command::Boot).await;
-        self.wait_for_state(ordinal, "mysqld answering", |state| {
-            matches!(state.mysqld, MysqldState::Running { .. })
-        })
-        .await
+        self.wait_until_running(ordinal).await
     }
 
     /// Sends SIGKILL to mysqld and waits until the agent reports the exit.
     pub async fn kill_mysqld(&self, ordinal: usize) -> AgentState {
         self.instances[ordinal].signal_mysqld(nix::sys::signal::Signal::SIGKILL);
-        self.wait_for_state(ordinal, "the end of its mysqld", |state| {
-            matches!(state.mysqld, MysqldState::Gated { .. })
-        })
-        .await
+        self.wait_until_gated(ordinal).await
     }
 
     /// Fences instance 1 and starts an INSERT into a new table `w` on instance 0. Returns the
@@ -225,17 +224,12 @@ impl Cluster {
     pub async fn start_blocked_commit(
         &self,
     ) -> (JoinHandle<Result<(), mysql_async::Error>>, ServerState) {
-        let mut client = self.instances[0].client().await.unwrap();
-        client
-            .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
-            .await
-            .unwrap();
+        let mut client = self.app(0).await;
+        client.run("CREATE TABLE w (id BIGINT PRIMARY KEY)").await;
         self.execute(1, Command::Fence).await;
         let insert = async move { client.query_drop("INSERT INTO w VALUES (7)").await };
         let waiting = tokio::spawn(insert);
-        let primary = self
-            .wait_for_server(0, "a waiter", |server| server.semi_sync.waiting > 0)
-            .await;
+        let primary = self.wait_for_blocked_commit(0).await;
         (waiting, primary)
     }
 
@@ -262,9 +256,7 @@ impl Cluster {
             outcome,
             CommandOutcome::Done | CommandOutcome::Started
         ));
-        let is_ended = |state: &AgentState| matches!(state.mysqld, MysqldState::Gated { .. });
-        self.wait_for_state(ordinal, "the end of mysqld", is_ended)
-            .await
+        self.wait_until_gated(ordinal).await
     }
 
     /// Returns the peer names of the given instances.
@@ -279,22 +271,12 @@ impl Cluster {
     }
 
     pub async fn server(&self, ordinal: usize) -> ServerState {
-        match self.state(ordinal).await.mysqld {
-            MysqldState::Running { server } => *server,
-            other @ (MysqldState::Gated { .. } | MysqldState::Starting) => {
-                panic!("{ordinal} does not run: {other:?}")
-            }
-        }
+        server_of(&self.state(ordinal).await)
     }
 
     /// Makes the agent query mysqld now. The watch stream can be one poll behind.
     pub async fn query_server(&self, ordinal: usize) -> ServerState {
-        match self.execute(ordinal, Command::Peers).await.mysqld {
-            MysqldState::Running { server } => *server,
-            other @ (MysqldState::Gated { .. } | MysqldState::Starting) => {
-                panic!("{ordinal} does not run: {other:?}")
-            }
-        }
+        server_of(&self.execute(ordinal, Command::Peers).await)
     }
 
     pub async fn uuid(&self, ordinal: usize) -> Uuid {
@@ -331,10 +313,7 @@ impl Cluster {
                 MysqldState::Gated { .. } | MysqldState::Starting => false,
             })
             .await;
-        match state.mysqld {
-            MysqldState::Running { server } => *server,
-            MysqldState::Gated { .. } | MysqldState::Starting => unreachable!("just seen running"),
-        }
+        server_of(&state)
     }
 }
 
@@ -360,15 +339,11 @@ impl Cluster {
     pub async fn promote(&self, new: usize, k: u32) -> Duration {
         let begun = std::time::Instant::now();
         let fenced = self.execute(new, Command::Fence).await;
-        let MysqldState::Running { server } = fenced.mysqld else {
-            panic!("{new} was killed by its fence")
-        };
-        let until = received_gtids(&server);
+        let until = received_gtids(&server_of(&fenced));
         match self.send(new, Command::CatchUp).await.outcome {
             CommandOutcome::Done => {}
             CommandOutcome::Started => {
-                self.wait_for_state(new, "everything applied", |state| state.job.is_none())
-                    .await;
+                self.wait_for_job_end(new).await;
             }
             other @ (CommandOutcome::Refused { .. } | CommandOutcome::Failed { .. }) => {
                 panic!("{other:?}")
@@ -387,13 +362,7 @@ impl Cluster {
     /// Starts replication from `source` and enables acknowledgements.
     pub async fn attach(&self, ordinal: usize, source: usize) {
         self.start_replication(ordinal, source).await;
-        self.execute(
-            ordinal,
-            Command::Admit {
-                source: self.uuid(source).await,
-            },
-        )
-        .await;
+        self.admit(ordinal, source).await;
     }
 
     pub fn ca(&self) -> &TestCa {

@@ -15,7 +15,7 @@ use nix::{
 };
 use wire::Command;
 
-use super::{Cluster, WAIT_TIMEOUT, instance::free_port, pki::PRIMARY_SERVICE, received_gtids};
+use super::{Cluster, WAIT_TIMEOUT, instance::free_port, pki::PRIMARY_SERVICE};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -172,10 +172,7 @@ impl Cluster {
     /// Performs the steps of a switchover that follow `freeze`.
     pub async fn complete_switchover(&self, from: usize, to: usize) {
         let executed = self.query_server(from).await.executed;
-        self.wait_for_server(to, "the transactions of the old primary", |server| {
-            received_gtids(server).contains(&executed)
-        })
-        .await;
+        self.wait_for_received(to, &executed).await;
         self.increment_epoch();
         self.promote(to, 1).await;
         self.attach(from, to).await;

@@ -3,11 +3,10 @@
 use std::{fs, path::PathBuf};
 
 use gtid::{Gtid, GtidSet, Uuid};
-use mysql_async::prelude::Queryable;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use super::{Cluster, backup::Backups};
+use super::{Cluster, backup::Backups, sql::Sql};
 
 const GTID_EVENT: u8 = 33;
 
@@ -15,12 +14,12 @@ const GTID_EVENT: u8 = 33;
 /// archiver may be running.
 pub async fn archive_single_rows(cluster: &Cluster, backups: &Backups, count: u64) {
     let first = fs::read_dir(backups.objects().join("log")).unwrap().count();
-    let mut client = cluster.instances[0].admin_client().await.unwrap();
+    let mut client = cluster.admin(0).await;
     let unsynced = "SET GLOBAL sync_binlog=0, GLOBAL innodb_flush_log_at_trx_commit=0";
-    client.query_drop(unsynced).await.unwrap();
+    client.run(unsynced).await;
     for id in 1..=count {
         let insert = format!("INSERT INTO shop.w VALUES ({id})");
-        client.query_drop(insert).await.unwrap();
+        client.run(insert).await;
     }
     let archiver = backups.start_archiver(cluster);
     archiver.wait_for_round().await;

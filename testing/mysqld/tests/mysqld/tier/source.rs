@@ -12,9 +12,8 @@ use testbed::host::Progress;
 use testbed::tools;
 use wire::source::{SeedMethod, SourceConfig, SourceTls};
 
-use super::backup::wait_until;
-use super::instance::free_port;
 use super::wrappers::{User, client_program, write_mysqld_wrapper_for};
+use super::{instance::free_port, sql::Sql, wait::wait_until};
 
 /// Satisfies `validate_password`.
 pub const COPIER_PASSWORD: &str = "Copier's-1";
@@ -176,8 +175,7 @@ impl Source {
 
     /// Returns the first column of the first row.
     pub async fn select(&self, query: &str) -> String {
-        let value = self.root().await.query_first(query).await;
-        value.unwrap().unwrap()
+        self.root().await.value(query).await
     }
 
     /// The `mysql` client, logged in as root.

@@ -3,23 +3,27 @@
 use std::fs;
 
 use gtid::GtidSet;
-use mysql_async::prelude::Queryable;
 use wire::source::{SOURCE_CONFIG_FILE, SeedMethod, SourceConfig, SourceLink, SourceState};
-use wire::{AgentState, Command, CommandOutcome, Topology, VolumeState};
+use wire::{AgentState, Command, Topology, VolumeState};
 
 use super::backup::{start_agent, unstarted_cluster};
-use super::source::Source;
-use super::{Cluster, WAIT_TIMEOUT};
+use super::{Cluster, WAIT_TIMEOUT, source::Source, sql::Sql};
 
 impl Cluster {
     /// Copies the source, and waits until the only instance replicates from it.
     pub async fn start_standby(source: &Source, seed: SeedMethod) -> Self {
-        let mut cluster = Self::unstarted_standby(source, &source.config(seed)).await;
-        cluster.begin_copy().await;
+        let cluster = Self::start_copying(source, &source.config(seed)).await;
         cluster.wait_for_copy().await;
         cluster.open_standby().await;
         let is_following = |link: &SourceLink| link.state == SourceState::Following;
         cluster.wait_for_source("Following", is_following).await;
+        cluster
+    }
+
+    /// Returns one instance whose agent has begun to check and copy the source.
+    pub async fn start_copying(source: &Source, config: &SourceConfig) -> Self {
+        let mut cluster = Self::unstarted_standby(source, config).await;
+        cluster.begin_copy().await;
         cluster
     }
 
@@ -59,9 +63,9 @@ impl Cluster {
 
     /// Makes this writable cluster one that was promoted, and whose `spec.source` still names `peer`.
     pub async fn set_former_source(&self, peer: &Self) {
-        let mut admin = peer.instances[0].admin_client().await.unwrap();
+        let mut admin = peer.admin(0).await;
         let account = "CREATE USER copier IDENTIFIED BY 'Copier-1'; GRANT SELECT ON *.* TO copier";
-        admin.query_drop(account).await.unwrap();
+        admin.run_verbatim(account).await;
         let config = serde_json::json!({
             "host": "127.0.0.1", "port": peer.instances[0].mysql_port,
             "user": "copier", "password": "Copier-1", "tls": "Required", "seed": null,
@@ -77,8 +81,7 @@ impl Cluster {
     /// Starts the agent, which checks the source and then copies it.
     pub async fn begin_copy(&mut self) {
         start_agent(self, 0).await;
-        let outcome = self.send(0, Command::Initialise).await.outcome;
-        assert_eq!(outcome, CommandOutcome::Started);
+        self.start_job(0, Command::Initialise).await;
     }
 
     /// Fails at the first obstacle or error.
@@ -116,9 +119,8 @@ impl Cluster {
         let executed = source.select("SELECT @@gtid_executed").await;
         let seconds = WAIT_TIMEOUT.as_secs();
         let query = format!("SELECT WAIT_FOR_EXECUTED_GTID_SET('{executed}', {seconds})");
-        let mut admin = self.instances[0].admin_client().await.unwrap();
-        let timed_out: Option<bool> = admin.query_first(query).await.unwrap();
+        let timed_out: bool = self.value(0, &query).await;
         let link = self.query_server(0).await.source;
-        assert_eq!(timed_out, Some(false), "{link:?}");
+        assert!(!timed_out, "{link:?}");
     }
 }

@@ -18,7 +18,7 @@ use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 use testbed::{host::Progress, object_store::seaweedfs_program, tools};
 
-use super::{backup::wait_until, instance::free_port};
+use super::{instance::free_port, wait::wait_until};
 
 /// The key of the test account in Azurite, in Base64.
 const AZURE_KEY: &str = "dGVzdC1rZXk=";

@@ -12,6 +12,10 @@ use std::{
 use mysql_async::{Conn, prelude::Queryable};
 use tokio::task::JoinHandle;
 
+use super::sql::Sql;
+
+pub const CREATE_TABLE: &str = "CREATE TABLE IF NOT EXISTS w (id BIGINT PRIMARY KEY)";
+
 pub struct Writers {
     stop: Arc<AtomicBool>,
     acknowledged: Arc<Mutex<BTreeSet<u64>>>,
@@ -72,7 +76,7 @@ impl Writers {
 
 /// Returns all IDs in table `w`.
 pub async fn row_ids(client: &mut Conn) -> BTreeSet<u64> {
-    let rows: Vec<u64> = client.query("SELECT id FROM w").await.unwrap();
+    let rows: Vec<u64> = client.rows("SELECT id FROM w").await;
     rows.into_iter().collect()
 }
 
@@ -89,14 +93,11 @@ pub async fn assert_rows_present(acknowledged: &BTreeSet<u64>, client: &mut Conn
 }
 
 pub async fn start_writers(cluster: &super::Cluster, count: usize) -> Writers {
-    let mut client = cluster.instances[0].client().await.unwrap();
-    client
-        .query_drop("CREATE TABLE IF NOT EXISTS w (id BIGINT PRIMARY KEY)")
-        .await
-        .unwrap();
+    let mut client = cluster.app(0).await;
+    client.run(CREATE_TABLE).await;
     let mut clients = Vec::new();
     for _ in 0..count {
-        clients.push(cluster.instances[0].client().await.unwrap());
+        clients.push(cluster.app(0).await);
     }
     Writers::start(clients)
 }

@@ -2,11 +2,11 @@
 
 use mysql_async::prelude::Queryable;
 use nix::sys::signal::Signal;
-use wire::{AgentState, Command, MysqldState};
+use wire::{AgentState, Command};
 
-use super::{admin, login, run, switch_over, wait_for_replica, wait_for_rows, wait_for_warning};
-use crate::fence_at_source::is_locked_out;
-use crate::tier::Cluster;
+use super::{admin, login, switch_over, wait_for_replica};
+use crate::tier::wait::{wait_for_rows, wait_for_warning};
+use crate::tier::{Cluster, sql::Sql};
 
 const GRANT_TABLES: [&str; 3] = ["db", "global_grants", "user"];
 
@@ -19,33 +19,31 @@ fn has_repair(state: &AgentState, reason: &str) -> bool {
 async fn restores_accounts_after_import(last_statement: &str) {
     let cluster = Cluster::start_writable(3).await;
     let mut session = admin(&cluster, 0).await;
-    run(&mut session, "CREATE USER imported; USE mysql").await;
+    session.run("CREATE USER imported; USE mysql").await;
     let mut dump = Vec::new();
     for table in GRANT_TABLES {
         let copy = format!(
             "CREATE TABLE shop.{table} AS SELECT * FROM {table} \
              WHERE user LIKE 'mysql.%' OR user IN ('imported', 'kz_shop-2')"
         );
-        run(&mut session, &copy).await;
+        session.run(&copy).await;
         let show = format!("SHOW CREATE TABLE {table}");
-        let (_, create): (String, String) = session.query_first(show).await.unwrap().unwrap();
+        let (_, create): (String, String) = session.value(show).await;
         dump.push(format!(
             "DROP TABLE {table}; {create}; INSERT INTO {table} SELECT * FROM shop.{table}"
         ));
     }
     cluster.execute_with_peers(0, &[1], Command::Peers).await;
-    cluster.wait_for_server(2, "the fence", is_locked_out).await;
+    cluster.wait_until_locked_out(2).await;
     assert!(!has_repair(
         &cluster.state(0).await,
         "SystemAccountsRestored"
     ));
-    run(&mut session, &dump.join(";")).await;
-    run(&mut session, last_statement).await;
+    session.run(dump.join(";")).await;
+    session.run(last_statement).await;
 
     let is_restored = |state: &AgentState| has_repair(state, "SystemAccountsRestored");
-    cluster
-        .wait_for_server(0, "a failed login", |server| !server.app_ready)
-        .await;
+    cluster.wait_for_app_not_ready(0).await;
     let state = cluster
         .execute_with_peers(0, &[1], Command::EnsureApp)
         .await;
@@ -61,7 +59,7 @@ async fn restores_accounts_after_import(last_statement: &str) {
         "kz_shop-1",
     ];
     wait_for_rows(&mut admin(&cluster, 0).await, unlocked, &expected).await;
-    cluster.wait_for_server(2, "the fence", is_locked_out).await;
+    cluster.wait_until_locked_out(2).await;
 
     cluster.execute(0, Command::Peers).await;
     for replica in [1, 2] {
@@ -71,12 +69,12 @@ async fn restores_accounts_after_import(last_statement: &str) {
             .await;
         admin(&cluster, replica).await;
         cluster.execute(replica, Command::ServeReads).await;
-        cluster.instances[replica].client().await.unwrap();
+        cluster.app(replica).await;
         wait_for_replica(&cluster, replica, 0).await;
     }
     switch_over(&cluster, 0, 1).await;
-    let mut app = cluster.instances[1].client().await.unwrap();
-    run(&mut app, "CREATE TABLE t (id INT PRIMARY KEY)").await;
+    let mut app = cluster.app(1).await;
+    app.run("CREATE TABLE t (id INT PRIMARY KEY)").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -101,13 +99,11 @@ async fn restores_deleted_accounts(settings: &[&str], last_statement: &str) {
          GRANT SELECT, UPDATE (id) ON shop.t TO app; GRANT EXECUTE ON PROCEDURE shop.p TO app; \
          GRANT SHOW_ROUTINE ON *.* TO app; GRANT SELECT ON shop.* TO katazuke_backup, \
          katazuke_admin@localhost, katazuke_agent@localhost, `kz_shop-0`";
-    run(&mut session, grants).await;
+    session.run(grants).await;
     let delete = "DELETE FROM mysql.user WHERE user NOT LIKE 'mysql.%' AND user<>'root'";
-    run(&mut session, &format!("{delete}; {last_statement}")).await;
+    session.run(format!("{delete}; {last_statement}")).await;
 
-    cluster
-        .wait_for_server(1, "a failed login", |server| !server.app_ready)
-        .await;
+    cluster.wait_for_app_not_ready(1).await;
     let state = cluster.execute(1, Command::EnsureApp).await;
     assert!(has_repair(&state, "AppAccountRestored"));
     let unlocked = "SELECT user FROM mysql.user WHERE account_locked='N' ORDER BY user";
@@ -129,7 +125,12 @@ async fn restores_deleted_accounts(settings: &[&str], last_statement: &str) {
     wait_for_replica(&cluster, 0, 1).await;
     cluster.execute(0, Command::ServeReads).await;
     for instance in &cluster.instances {
-        run(&mut instance.client().await.unwrap(), "SELECT * FROM v, t").await;
+        instance
+            .client()
+            .await
+            .unwrap()
+            .run("SELECT * FROM v, t")
+            .await;
     }
 }
 
@@ -155,11 +156,10 @@ async fn a_restart_restores_deleted_accounts_that_have_grants() {
     cluster.instances[0].signal_agent(Signal::SIGSTOP);
     let delete = "GRANT SELECT ON shop.* TO katazuke_admin@localhost, katazuke_agent@localhost; \
                   DELETE FROM mysql.user WHERE user LIKE 'katazuke%'";
-    run(&mut session, delete).await;
+    session.run(delete).await;
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
     cluster.instances[0].signal_agent(Signal::SIGCONT);
-    let has_exited = |state: &AgentState| matches!(state.mysqld, MysqldState::Gated { .. });
-    cluster.wait_for_state(0, "the exit", has_exited).await;
+    cluster.wait_until_gated(0).await;
     cluster.boot(0).await;
     admin(&cluster, 0).await;
 }
@@ -168,7 +168,7 @@ async fn a_restart_restores_deleted_accounts_that_have_grants() {
 async fn ignores_user_accounts_with_the_replication_prefix() {
     let cluster = Cluster::start_writable(2).await;
     let create = "CREATE USER kz_report@'10.%', kz_report@'%', `kz_o'neil`@'%', kz_etl@'10.%'";
-    run(&mut admin(&cluster, 0).await, create).await;
+    admin(&cluster, 0).await.run(create).await;
     let mut client = login(&cluster.instances[0], "kz_report", "").await.unwrap();
     cluster.execute_without_peers(0, Command::Peers).await;
     client.ping().await.unwrap();
@@ -185,15 +185,12 @@ async fn ignores_user_accounts_with_the_replication_prefix() {
 #[tokio::test(flavor = "multi_thread")]
 async fn renamed_app_account_is_locked_and_remains_a_definer() {
     let cluster = Cluster::start_writable(2).await;
-    let mut app = cluster.instances[0].client().await.unwrap();
-    run(
-        &mut app,
-        "CREATE TABLE t (id SERIAL); CREATE VIEW v AS SELECT * FROM t",
-    )
-    .await;
+    let mut app = cluster.app(0).await;
+    app.run("CREATE TABLE t (id SERIAL); CREATE VIEW v AS SELECT * FROM t")
+        .await;
     // Older agents did not mark the account.
     let unmark = r#"ALTER USER app ATTRIBUTE '{"katazuke_app": null}'"#;
-    run(&mut admin(&cluster, 0).await, unmark).await;
+    admin(&cluster, 0).await.run(unmark).await;
     cluster.execute(0, Command::EnsureApp).await;
     switch_over(&cluster, 0, 1).await;
     let instance = &cluster.instances[1];
@@ -208,7 +205,7 @@ async fn renamed_app_account_is_locked_and_remains_a_definer() {
             let error = login(instance, old, &password).await.unwrap_err();
             assert!(error.to_string().contains("locked"), "{error}");
             let mut app = login(instance, new, &password).await.unwrap();
-            run(&mut app, "SELECT * FROM shop.v").await;
+            app.run("SELECT * FROM shop.v").await;
         }
     }
 }
@@ -223,18 +220,14 @@ async fn restores_passwords_under_account_policies() {
     let cluster = Cluster::start_writable_with(1, &settings).await;
     std::fs::write(cluster.instances[0].path("app/database"), "my_shop").unwrap();
     cluster.execute(0, Command::EnsureApp).await;
-    let mut session = cluster.instances[0].admin_client().await.unwrap();
-    run(&mut session, "ALTER USER app IDENTIFIED BY 'other'").await;
-    cluster
-        .wait_for_server(0, "a failed login", |server| !server.app_ready)
-        .await;
+    let mut session = cluster.admin(0).await;
+    session.run("ALTER USER app IDENTIFIED BY 'other'").await;
+    cluster.wait_for_app_not_ready(0).await;
     cluster.execute(0, Command::EnsureApp).await;
-    cluster.instances[0].client().await.unwrap();
-    run(
-        &mut session,
-        "ALTER USER katazuke_admin@localhost IDENTIFIED BY 'other'",
-    )
-    .await;
+    cluster.app(0).await;
+    session
+        .run("ALTER USER katazuke_admin@localhost IDENTIFIED BY 'other'")
+        .await;
     let is_restored = |state: &AgentState| has_repair(state, "SystemAccountsRestored");
     cluster.wait_for_state(0, "the repair", is_restored).await;
     admin(&cluster, 0).await;
@@ -245,19 +238,20 @@ async fn repair_waits_for_ddl_that_the_applier_has_just_begun() {
     let cluster = Cluster::start_writable(2).await;
     let mut primary = admin(&cluster, 0).await;
     let mut reader = admin(&cluster, 1).await;
-    run(&mut primary, "CREATE TABLE shop.t (id INT PRIMARY KEY)").await;
+    primary
+        .run("CREATE TABLE shop.t (id INT PRIMARY KEY)")
+        .await;
     wait_for_replica(&cluster, 1, 0).await;
     let pid = cluster.instances[1].mysqld_pid();
-    run(&mut reader, "BEGIN; SELECT * FROM shop.t").await;
+    reader.run("BEGIN; SELECT * FROM shop.t").await;
     // The future timestamp keeps the reported lag at 0, as at the start of a statement.
     let changes = "SET timestamp = UNIX_TIMESTAMP() + 3600; \
                    ALTER USER katazuke_admin@localhost IDENTIFIED BY 'other'; \
                    ALTER TABLE shop.t ADD c INT";
-    run(&mut primary, changes).await;
+    primary.run(changes).await;
     let warning = wait_for_warning(&cluster, 1, "SystemAccountsDamaged").await;
     assert!(warning.contains("pending transactions"), "{warning}");
-
-    run(&mut reader, "COMMIT").await;
+    reader.run("COMMIT").await;
     let is_restored = |state: &AgentState| has_repair(state, "SystemAccountsRestored");
     cluster.wait_for_state(1, "the repair", is_restored).await;
     admin(&cluster, 1).await;

@@ -7,8 +7,9 @@ use tokio::time::interval;
 use wire::application::Logins;
 use wire::{AgentState, Command};
 
-use super::{admin, run, wait_for_rows, wait_for_warning};
-use crate::tier::Cluster;
+use super::admin;
+use crate::tier::wait::{wait_for_rows, wait_for_warning};
+use crate::tier::{Cluster, sql::Sql};
 
 pub(super) const REPORT_TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -86,7 +87,7 @@ async fn leaked_connections_are_reported_until_they_are_closed() {
 async fn failing_init_connect_is_reported_and_causes_no_account_update() {
     let cluster = Cluster::start_writable(1).await;
     let setting = "SET GLOBAL init_connect='SELECT * FROM missing'";
-    run(&mut admin(&cluster, 0).await, setting).await;
+    admin(&cluster, 0).await.run(setting).await;
     let executed = cluster.query_server(0).await.executed;
     cluster.execute(0, Command::EnsureApp).await;
     wait_for_failure(&cluster, &["account app", "init_connect in spec.config"]).await;
@@ -98,13 +99,13 @@ async fn lock_and_missing_database_are_reported(option: &str, cause: &str) {
     let cluster = Cluster::start_writable(1).await;
     wait_for_success(&cluster).await;
     let mut session = admin(&cluster, 0).await;
-    run(&mut session, &format!("ALTER USER app {option}")).await;
-    run(&mut session, "ALTER USER app ACCOUNT LOCK").await;
+    session.run(format!("ALTER USER app {option}")).await;
+    session.run("ALTER USER app ACCOUNT LOCK").await;
     wait_for_failure(&cluster, &["error 3118", "ACCOUNT UNLOCK"]).await;
-    run(&mut session, "DROP DATABASE shop").await;
-    run(&mut session, "ALTER USER app ACCOUNT UNLOCK").await;
+    session.run("DROP DATABASE shop").await;
+    session.run("ALTER USER app ACCOUNT UNLOCK").await;
     wait_for_report(&cluster, "the database shop does not exist (error 1049)").await;
-    run(&mut session, "CREATE DATABASE shop").await;
+    session.run("CREATE DATABASE shop").await;
     let report = wait_for_report(&cluster, cause).await;
     assert!(report.starts_with("Unchecked"), "{report}");
 }
@@ -134,7 +135,7 @@ async fn clients_without_tls_are_reported_from_the_counters() {
 async fn errors_of_another_account_are_only_a_warning() {
     let cluster = Cluster::start_writable_with(1, &["require_secure_transport=ON"]).await;
     let create = "CREATE USER report IDENTIFIED BY 'valid'";
-    run(&mut admin(&cluster, 0).await, create).await;
+    admin(&cluster, 0).await.run(create).await;
     tokio::select! {
         () = keep_failing(&cluster, "report", "valid", 3159) => {}
         warning = wait_for_warning(&cluster, 0, "LoginsRefused") => {
@@ -150,7 +151,7 @@ async fn wrong_passwords_change_nothing() {
     wait_for_success(&cluster).await;
     let mut session = admin(&cluster, 0).await;
     let statements = "performance_schema.events_statements_summary_by_user_by_event_name";
-    run(&mut session, &format!("TRUNCATE {statements}")).await;
+    session.run(format!("TRUNCATE {statements}")).await;
     // The fourth check begins after the third has been published.
     let has_checked = format!(
         "SELECT count_star >= 4 FROM {statements} WHERE user='app' AND event_name='statement/sql/do'"

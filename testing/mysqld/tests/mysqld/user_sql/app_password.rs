@@ -6,8 +6,8 @@ use wire::{AgentState, Command};
 use super::app_logins::{
     REPORT_TIMEOUT, error_code, wait_for_failure, wait_for_report, wait_for_success,
 };
-use super::{admin, login, run, switch_over, wait_for_replica};
-use crate::tier::Cluster;
+use super::{admin, login, switch_over, wait_for_replica};
+use crate::tier::{Cluster, sql::Sql};
 
 pub(super) const FIRST: &str = "app's own\\";
 pub(super) const SECOND: &str = "second-password";
@@ -28,8 +28,7 @@ pub(super) async fn set_settings(cluster: &Cluster, grace_period_seconds: u64, i
     };
     for instance in &cluster.instances {
         let body = serde_json::to_vec(&settings).unwrap();
-        let response = instance.post(&instance.operator, PATH_SETTINGS, body).await;
-        assert_eq!(response.unwrap().0, 200);
+        instance.call(PATH_SETTINGS, body).await;
     }
 }
 
@@ -41,9 +40,7 @@ pub(super) fn set_password(cluster: &Cluster, password: &str) {
 
 /// Sends `EnsureApp` once the agent asks for it, as the operator does.
 pub(super) async fn update_on_request(cluster: &Cluster, primary: usize) {
-    cluster
-        .wait_for_server(primary, "a pending update", |server| !server.app_ready)
-        .await;
+    cluster.wait_for_app_not_ready(primary).await;
     cluster.execute(primary, Command::EnsureApp).await;
 }
 
@@ -70,17 +67,17 @@ async fn account_does_not_expire_and_an_expired_one_is_revived() {
     let mut session = admin(&cluster, 0).await;
     let age = "UPDATE mysql.user SET password_last_changed = NOW() - INTERVAL 91 DAY \
                WHERE user='app'; FLUSH PRIVILEGES";
-    run(&mut session, age).await;
+    session.run(age).await;
     instance.client().await.unwrap();
 
     // Older agents created the account with the default lifetime.
     for expiry in ["PASSWORD EXPIRE DEFAULT", "PASSWORD EXPIRE"] {
-        run(&mut session, &format!("ALTER USER app {expiry}")).await;
+        session.run(format!("ALTER USER app {expiry}")).await;
         assert_eq!(error_code(&instance.client().await.unwrap_err()), 1862);
         update_on_request(&cluster, 0).await;
         instance.client().await.unwrap();
     }
-    run(&mut session, age).await;
+    session.run(age).await;
     instance.client().await.unwrap();
 }
 
@@ -99,7 +96,7 @@ async fn old_password_lasts_for_the_grace_period_across_a_switchover() {
 
     // A password that was set by hand gets no grace period, and does not end the current one.
     let by_hand = format!("ALTER USER app IDENTIFIED BY '{THIRD}'");
-    run(&mut admin(&cluster, 0).await, &by_hand).await;
+    admin(&cluster, 0).await.run(&by_hand).await;
     update_on_request(&cluster, 0).await;
     switch_over(&cluster, 0, 1).await;
     update_on_request(&cluster, 1).await;
@@ -153,7 +150,7 @@ async fn inherited_password_is_revoked_after_it_was_in_the_secret() {
         "ALTER USER app IDENTIFIED BY '{SECOND}' RETAIN CURRENT PASSWORD; \
          ALTER USER app IDENTIFIED BY 'app''s own\\\\' RETAIN CURRENT PASSWORD"
     );
-    run(&mut admin(&cluster, 0).await, &inherit).await;
+    admin(&cluster, 0).await.run(&inherit).await;
     cluster.execute(0, Command::EnsureApp).await;
     assert_eq!(accepted(&cluster, 0).await, [FIRST, SECOND]);
     for password in [SECOND, THIRD] {
@@ -169,7 +166,7 @@ async fn former_account_is_unlocked_although_its_logins_are_delayed() {
     let instance = &cluster.instances[0];
     let delay = "INSTALL PLUGIN connection_control SONAME 'connection_control.so'; \
          SET GLOBAL connection_control_min_connection_delay=2500";
-    run(&mut admin(&cluster, 0).await, delay).await;
+    admin(&cluster, 0).await.run(delay).await;
     std::fs::write(instance.path("app/user"), "web").unwrap();
     update_on_request(&cluster, 0).await;
     for _ in 0..3 {
@@ -194,7 +191,7 @@ async fn password_changes_on_a_hardened_server() {
     let hardening = "INSTALL PLUGIN connection_control SONAME 'connection_control.so'; \
          SET GLOBAL connection_control_min_connection_delay=2500; \
          ALTER USER app FAILED_LOGIN_ATTEMPTS 4 PASSWORD_LOCK_TIME 1";
-    run(&mut admin(&cluster, 0).await, hardening).await;
+    admin(&cluster, 0).await.run(hardening).await;
     set_grace_period(&cluster, 3600).await;
     for (old, new) in [(FIRST, SECOND), (SECOND, FIRST)] {
         set_password(&cluster, new);
@@ -213,7 +210,7 @@ async fn password_changes_on_a_hardened_server() {
 async fn rejected_password_is_reported_and_never_tried() {
     let cluster = Cluster::start_writable_with(1, &VALIDATION).await;
     let lock_at_once = "ALTER USER app FAILED_LOGIN_ATTEMPTS 1 PASSWORD_LOCK_TIME 1";
-    run(&mut admin(&cluster, 0).await, lock_at_once).await;
+    admin(&cluster, 0).await.run(lock_at_once).await;
     set_password(&cluster, "weak");
     cluster.send(0, Command::EnsureApp).await;
     let message = wait_for_failure(&cluster, &["account app", "validate_password", "1819"]).await;

@@ -5,8 +5,9 @@ use wire::{AgentState, Command, CommandOutcome};
 
 use super::app_logins::{error_code, wait_for_failure, wait_for_report, wait_for_success};
 use super::app_password::{FIRST, SECOND, THIRD, set_password, set_settings, update_on_request};
-use super::{admin, login, run, wait_for_rows, wait_for_warning};
-use crate::tier::Cluster;
+use super::{admin, login};
+use crate::tier::wait::{wait_for_rows, wait_for_warning};
+use crate::tier::{Cluster, sql::Sql};
 
 const HOSTS: &str = "SELECT host FROM mysql.user WHERE user='app' ORDER BY host";
 
@@ -37,7 +38,7 @@ async fn account_that_is_restricted_to_hosts_follows_the_secret() {
     let cluster = Cluster::start_writable(1).await;
     let mut session = admin(&cluster, 0).await;
     let tighten = "REVOKE DROP ON shop.* FROM app; RENAME USER app TO app@'127.%'";
-    run(&mut session, tighten).await;
+    session.run(tighten).await;
     change_password(&cluster, SECOND).await;
     assert_eq!(accepted(&cluster).await, [SECOND]);
     wait_for_rows(&mut session, HOSTS, &["127.%"]).await;
@@ -46,13 +47,13 @@ async fn account_that_is_restricted_to_hosts_follows_the_secret() {
     wait_for_success(&cluster).await;
 
     // The agent cannot know where the clients are.
-    run(&mut session, "RENAME USER app@'127.%' TO app@'10.%'").await;
+    session.run("RENAME USER app@'127.%' TO app@'10.%'").await;
     change_password(&cluster, THIRD).await;
     let report = wait_for_report(&cluster, "'app'@'10.%' has the Secret's password").await;
     assert!(report.starts_with("Unchecked"), "{report}");
-    run(&mut session, "RENAME USER app@'10.%' TO app@localhost").await;
+    session.run("RENAME USER app@'10.%' TO app@localhost").await;
     wait_for_failure(&cluster, &["'app'@'localhost' admits no client", "1045"]).await;
-    run(&mut session, "RENAME USER app@localhost TO app").await;
+    session.run("RENAME USER app@localhost TO app").await;
     assert_eq!(accepted(&cluster).await, [THIRD]);
     wait_for_success(&cluster).await;
 }
@@ -65,7 +66,7 @@ async fn second_account_of_the_user_follows_the_secret_only_if_it_had_its_passwo
         "CREATE USER app@'127.%' IDENTIFIED BY '{THIRD}' FAILED_LOGIN_ATTEMPTS 1 \
          PASSWORD_LOCK_TIME 1"
     );
-    run(&mut session, &create).await;
+    session.run(&create).await;
     change_password(&cluster, SECOND).await;
     let warning = wait_for_warning(&cluster, 0, "AppAccountShadowed").await;
     assert!(warning.contains("'app'@'127.%'"), "{warning}");
@@ -80,7 +81,7 @@ async fn second_account_of_the_user_follows_the_secret_only_if_it_had_its_passwo
     Conn::new(own.prefer_socket(false)).await.unwrap();
 
     let align = format!("ALTER USER app@'127.%' IDENTIFIED BY '{SECOND}' FAILED_LOGIN_ATTEMPTS 0");
-    run(&mut session, &align).await;
+    session.run(&align).await;
     change_password(&cluster, FIRST).await;
     assert_eq!(accepted(&cluster).await, [FIRST]);
     wait_for_success(&cluster).await;
@@ -94,11 +95,11 @@ async fn new_user_in_the_secret_locks_every_account_that_had_its_password() {
     let create = format!(
         "CREATE USER app@'127.%' IDENTIFIED BY '{SECOND}', app@'10.%' IDENTIFIED BY '{THIRD}'"
     );
-    run(&mut session, &create).await;
+    session.run(&create).await;
     std::fs::write(cluster.instances[0].path("app/user"), "web").unwrap();
     update_on_request(&cluster, 0).await;
     let unlocked = "SELECT host FROM mysql.user WHERE user='app' AND account_locked='N'";
-    let unlocked: Vec<String> = session.query(unlocked).await.unwrap();
+    let unlocked: Vec<String> = session.rows(unlocked).await;
     assert_eq!(unlocked, ["10.%"]);
 }
 
@@ -111,10 +112,10 @@ async fn objects_that_lost_their_definer_are_reported_and_the_advice_works() {
          CREATE TRIGGER g BEFORE INSERT ON a FOR EACH ROW SET NEW.n = NEW.n + 1; \
          CREATE PROCEDURE p() DELETE FROM a; \
          CREATE EVENT e ON SCHEDULE EVERY 1 SECOND DISABLE DO INSERT IGNORE INTO a VALUES (6)";
-    run(&mut instance.client().await.unwrap(), objects).await;
+    instance.client().await.unwrap().run(objects).await;
     let mut session = admin(&cluster, 0).await;
     let tighten = "ALTER DEFINER=app EVENT shop.e ENABLE; RENAME USER app TO app@'127.%'";
-    run(&mut session, tighten).await;
+    session.run(tighten).await;
     let error = session.query_drop("CALL shop.p()").await.unwrap_err();
     assert_eq!(error_code(&error), 1449);
     let warning = wait_for_warning(&cluster, 0, "AppDefinerMissing").await;
@@ -123,14 +124,15 @@ async fn objects_that_lost_their_definer_are_reported_and_the_advice_works() {
         objects,
         "view shop.v, trigger shop.g, routine shop.p, event shop.e"
     );
-
-    run(&mut session, advice.split_once("run: ").unwrap().1).await;
-    run(&mut session, "CALL shop.p()").await;
+    session.run(advice.split_once("run: ").unwrap().1).await;
+    session.run("CALL shop.p()").await;
     wait_for_rows(&mut session, "SELECT n FROM shop.v", &["7"]).await;
     let is_clear = |it: &AgentState| it.warnings.iter().all(|it| !it.reason.starts_with("App"));
     cluster.wait_for_state(0, "no warning", is_clear).await;
     // The definer gets neither the Secret's password nor privileges of its own.
-    run(&mut session, "REVOKE DELETE ON shop.* FROM app@'127.%'").await;
+    session
+        .run("REVOKE DELETE ON shop.* FROM app@'127.%'")
+        .await;
     change_password(&cluster, SECOND).await;
     assert_eq!(accepted(&cluster).await, [SECOND]);
     let error = session.query_drop("CALL shop.p()").await.unwrap_err();
@@ -142,7 +144,10 @@ async fn objects_that_lost_their_definer_are_reported_and_the_advice_works() {
 async fn account_with_a_new_user_name_is_reported_and_not_locked() {
     let cluster = Cluster::start_writable(1).await;
     let instance = &cluster.instances[0];
-    run(&mut admin(&cluster, 0).await, "RENAME USER app TO shop_app").await;
+    admin(&cluster, 0)
+        .await
+        .run("RENAME USER app TO shop_app")
+        .await;
     update_on_request(&cluster, 0).await;
     for user in ["app", "shop_app"] {
         login(instance, user, FIRST).await.unwrap();
@@ -173,7 +178,7 @@ async fn accounts_that_an_older_agent_left_behind_keep_working() {
             "CREATE USER {user}@'127.%' IDENTIFIED BY '{SECOND}' \
              ATTRIBUTE '{{\"katazuke_app\": \"current\"}}'"
         );
-        run(&mut session, &left_behind).await;
+        session.run(&left_behind).await;
     }
     cluster.execute(0, Command::EnsureApp).await;
     assert_eq!(accepted(&cluster).await, [FIRST, SECOND]);
@@ -192,7 +197,7 @@ async fn restrictions_cause_no_account_update() {
     let cluster = Cluster::start_writable(1).await;
     let mut session = admin(&cluster, 0).await;
     for option in ["REQUIRE SUBJECT '/CN=web'", "REQUIRE SSL ACCOUNT LOCK"] {
-        run(&mut session, &format!("ALTER USER app {option}")).await;
+        session.run(format!("ALTER USER app {option}")).await;
         let executed = cluster.query_server(0).await.executed;
         let outcome = cluster.send(0, Command::EnsureApp).await.outcome;
         assert_eq!(outcome, CommandOutcome::Done, "{option}");
@@ -207,7 +212,7 @@ async fn disabled_account_is_not_created_again_until_it_is_enabled() {
     let instance = &cluster.instances[0];
     set_settings(&cluster, 0, true).await;
     let mut session = admin(&cluster, 0).await;
-    run(&mut session, "DROP USER app; DROP DATABASE shop").await;
+    session.run("DROP USER app; DROP DATABASE shop").await;
     let executed = cluster.query_server(0).await.executed;
     cluster.execute(0, Command::EnsureApp).await;
     assert_eq!(cluster.query_server(0).await.executed, executed);
@@ -224,13 +229,13 @@ async fn audit_of_the_guide_exempts_the_login_check() {
     let mut session = admin(&cluster, 0).await;
     let table = "CREATE DATABASE audit; GRANT INSERT ON audit.* TO app; \
          CREATE TABLE audit.logins (id SERIAL, client TEXT)";
-    run(&mut session, table).await;
+    session.run(table).await;
     let setting = format!("SET GLOBAL init_connect=\"{}\"", audit.unwrap());
-    session.query_drop(setting).await.unwrap();
+    session.run_verbatim(setting).await;
     let executed = cluster.query_server(0).await.executed;
     cluster.execute(0, Command::EnsureApp).await;
     assert_eq!(cluster.query_server(0).await.executed, executed);
-    cluster.instances[0].client().await.unwrap();
+    cluster.app(0).await;
     let clients = "SELECT client FROM audit.logins";
     wait_for_rows(&mut session, clients, &["app@localhost"]).await;
 }

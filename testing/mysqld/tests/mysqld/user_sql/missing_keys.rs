@@ -1,31 +1,27 @@
 //! The warning about tables without a primary key.
 
-use mysql_async::prelude::Queryable;
 use wire::AgentState;
 
-use super::{admin, run, statement_total, wait_for_replica, wait_for_warning};
-use crate::tier::Cluster;
+use super::{admin, statement_total, wait_for_replica};
+use crate::tier::{Cluster, sql::Sql, wait::wait_for_warning};
 
 const WARNING: &str = "TablesWithoutPrimaryKey";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn advised_procedure_numbers_the_rows_equally_on_all_instances() {
     let cluster = Cluster::start_writable(2).await;
-    let mut app = cluster.instances[0].client().await.unwrap();
-    let mut other = cluster.instances[0].client().await.unwrap();
-    run(
-        &mut app,
-        "CREATE TABLE t (note TEXT); BEGIN; INSERT INTO t VALUES ('first')",
-    )
-    .await;
-    run(&mut other, "INSERT INTO t VALUES ('second')").await;
+    let mut app = cluster.app(0).await;
+    let mut other = cluster.app(0).await;
+    app.run("CREATE TABLE t (note TEXT); BEGIN; INSERT INTO t VALUES ('first')")
+        .await;
+    other.run("INSERT INTO t VALUES ('second')").await;
     wait_for_replica(&cluster, 1, 0).await;
-    run(&mut app, "COMMIT").await;
+    app.run("COMMIT").await;
     let on_both = async |query: &str| -> [Vec<String>; 2] {
         wait_for_replica(&cluster, 1, 0).await;
         [
-            admin(&cluster, 0).await.query(query).await.unwrap(),
-            admin(&cluster, 1).await.query(query).await.unwrap(),
+            admin(&cluster, 0).await.rows(query).await,
+            admin(&cluster, 1).await.rows(query).await,
         ]
     };
     assert_eq!(
@@ -35,12 +31,9 @@ async fn advised_procedure_numbers_the_rows_equally_on_all_instances() {
 
     let warning = wait_for_warning(&cluster, 0, WARNING).await;
     let (_, procedure) = warning.rsplit_once(": ").unwrap();
-    run(&mut app, procedure).await;
-    run(
-        &mut app,
-        "DELETE FROM t WHERE note='first'; DROP TABLE t_old",
-    )
-    .await;
+    app.run(procedure).await;
+    app.run("DELETE FROM t WHERE note='first'; DROP TABLE t_old")
+        .await;
     assert_eq!(
         on_both("SELECT CONCAT(row_id, ' ', note) FROM shop.t").await,
         [["2 second"]; 2]
@@ -61,18 +54,14 @@ async fn scan_does_not_compare_each_table_with_all_others() {
     let cluster = Cluster::start_writable(1).await;
     let mut session = admin(&cluster, 0).await;
     for number in 0..TABLES {
-        run(
-            &mut session,
-            &format!("CREATE TABLE shop.t{number} (id INT PRIMARY KEY)"),
-        )
-        .await;
+        session
+            .run(format!("CREATE TABLE shop.t{number} (id INT PRIMARY KEY)"))
+            .await;
     }
     let reset = "TRUNCATE performance_schema.events_statements_summary_by_digest";
-    run(
-        &mut session,
-        &format!("{reset}; DROP INDEX `PRIMARY` ON shop.t7"),
-    )
-    .await;
+    session
+        .run(format!("{reset}; DROP INDEX `PRIMARY` ON shop.t7"))
+        .await;
     let warning = wait_for_warning(&cluster, 0, WARNING).await;
     assert!(warning.contains(": shop.t7. "), "{warning}");
     let rows = statement_total(

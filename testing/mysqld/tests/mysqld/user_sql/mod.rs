@@ -9,13 +9,13 @@ mod events;
 mod missing_keys;
 mod one_time_events;
 
-use std::time::Duration;
-
 use mysql_async::{Conn, OptsBuilder, prelude::Queryable};
-use tokio::time::{Instant, interval};
-use wire::{AgentState, Command, CommandOutcome, ServerState};
+use wire::{AgentState, Command, ServerState};
 
-use crate::tier::{Cluster, WAIT_TIMEOUT, instance::Instance};
+use crate::tier::wait::{wait_for_rows, wait_for_warning};
+use crate::tier::{
+    Cluster, commands::freeze_command, instance::Instance, sql::Sql, state::exit_of,
+};
 
 async fn login(instance: &Instance, user: &str, password: &str) -> mysql_async::Result<Conn> {
     let socket = instance.path("run/mysqld.sock");
@@ -30,33 +30,13 @@ async fn admin(cluster: &Cluster, ordinal: usize) -> Conn {
     login(instance, "katazuke_admin", &password).await.unwrap()
 }
 
-/// Runs statements that are separated by semicolons.
-async fn run(session: &mut Conn, script: &str) {
-    for statement in script.split(';') {
-        let result = session.query_drop(statement).await;
-        result.unwrap_or_else(|error| panic!("{statement}: {error}"));
-    }
-}
-
-async fn wait_for_rows(session: &mut Conn, query: &str, expected: &[&str]) {
-    let deadline = Instant::now() + WAIT_TIMEOUT;
-    let mut polls = interval(Duration::from_millis(50));
-    loop {
-        let rows = session.query::<String, _>(query).await;
-        if rows.as_ref().is_ok_and(|rows| rows == expected) {
-            return;
-        }
-        assert!(polls.tick().await < deadline, "{query}: {rows:?}");
-    }
-}
-
 /// Sums a column of the statement statistics, for the statements that match a `LIKE` pattern.
 async fn statement_total(session: &mut Conn, column: &str, pattern: &str) -> u64 {
     let query = format!(
         "SELECT COALESCE(SUM({column}), 0) FROM performance_schema.events_statements_summary_by_digest \
          WHERE digest_text LIKE '{pattern}'"
     );
-    session.query_first(query).await.unwrap().unwrap()
+    session.value(query).await
 }
 
 /// Also asserts that the replica has no errant transactions.
@@ -64,33 +44,17 @@ async fn wait_for_replica(cluster: &Cluster, replica: usize, primary: usize) {
     let query = "SELECT @@global.gtid_executed";
     let mut session = admin(cluster, primary).await;
     let mut executed = async || -> gtid::GtidSet {
-        let text: String = session.query_first(query).await.unwrap().unwrap();
+        let text: String = session.value(query).await;
         text.parse().unwrap()
     };
     let written = executed().await;
-    let has_all = |server: &ServerState| server.executed.contains(&written);
-    let server = cluster
-        .wait_for_server(replica, "all transactions", has_all)
-        .await;
+    let server = cluster.wait_for_executed(replica, &written).await;
     assert_eq!(server.executed.subtract(&executed().await).to_string(), "");
-}
-
-async fn wait_for_warning(cluster: &Cluster, ordinal: usize, reason: &str) -> String {
-    let find = |state: &AgentState| state.warnings.iter().find(|w| w.reason == reason).cloned();
-    let state = cluster
-        .wait_for_state(ordinal, reason, |state| find(state).is_some())
-        .await;
-    find(&state).unwrap().message
 }
 
 async fn switch_over(cluster: &Cluster, old: usize, new: usize) {
     cluster.increment_epoch();
-    let freeze = Command::Freeze {
-        id: "s1".to_owned(),
-        wait_milliseconds: 3000,
-        target: None,
-    };
-    cluster.execute(old, freeze).await;
+    cluster.execute(old, freeze_command("s1", 3000)).await;
     wait_for_replica(cluster, new, old).await;
     cluster.promote(new, 1).await;
     cluster.attach(old, new).await;
@@ -102,7 +66,7 @@ async fn switch_over(cluster: &Cluster, old: usize, new: usize) {
 async fn account_statement_right_after_a_switchover_does_not_block_the_former_primary() {
     let cluster = Cluster::start_writable(2).await;
     switch_over(&cluster, 0, 1).await;
-    run(&mut admin(&cluster, 1).await, "CREATE USER early").await;
+    admin(&cluster, 1).await.run("CREATE USER early").await;
     wait_for_replica(&cluster, 0, 1).await;
     let created = "SELECT user FROM mysql.user WHERE user = 'early'";
     wait_for_rows(&mut admin(&cluster, 0).await, created, &["early"]).await;
@@ -113,23 +77,20 @@ async fn account_statement_right_after_a_switchover_does_not_block_the_former_pr
 async fn former_primary_shuts_down_cleanly_right_after_a_switchover() {
     let cluster = Cluster::start_writable(2).await;
     switch_over(&cluster, 0, 1).await;
-    run(&mut admin(&cluster, 1).await, "CREATE DATABASE early").await;
+    admin(&cluster, 1).await.run("CREATE DATABASE early").await;
     let written = cluster.query_server(1).await.executed;
     // The commit waits for acknowledgements, unless semi-sync has been disabled by now.
     let is_applying =
         |it: &ServerState| it.executed.union(&it.last_binlog_gtids).contains(&written);
     cluster.wait_for_server(0, "the commit", is_applying).await;
-    let wire::MysqldState::Gated { last_exit } = cluster.stop(0).await.mysqld else {
-        panic!("mysqld is still running")
-    };
-    assert_eq!(last_exit.unwrap().code, Some(0));
+    assert_eq!(exit_of(&cluster.stop(0).await).code, Some(0));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn system_accounts_connect_when_applications_use_all_connections() {
     let cluster = Cluster::start_writable_with(2, &["max_connections=40"]).await;
     let mut first = admin(&cluster, 0).await;
-    run(&mut first, "CREATE USER a, b").await;
+    first.run("CREATE USER a, b").await;
     cluster.execute(1, Command::Fence).await;
     let dump_threads = "SELECT id FROM information_schema.processlist WHERE user='kz_shop-1'";
     wait_for_rows(&mut first, dump_threads, &[]).await;
@@ -144,14 +105,10 @@ async fn system_accounts_connect_when_applications_use_all_connections() {
     }
     assert!(pool.len() < 40, "applications took the reserve");
     let agent = "SELECT id FROM information_schema.processlist WHERE user='katazuke_agent'";
-    let polling: u64 = first
-        .query_first(format!("{agent} ORDER BY id"))
-        .await
-        .unwrap()
-        .unwrap();
-    run(&mut first, &format!("KILL {polling}")).await;
+    let polling: u64 = first.value(format!("{agent} ORDER BY id")).await;
+    first.run(format!("KILL {polling}")).await;
     cluster.attach(1, 0).await;
-    run(&mut first, "CREATE TABLE shop.t (id INT PRIMARY KEY)").await;
+    first.run("CREATE TABLE shop.t (id INT PRIMARY KEY)").await;
     let reconnected = format!("SELECT EXISTS({agent} AND id > {})", administrators[2].id());
     wait_for_rows(&mut first, &reconnected, &["1"]).await;
     for mut session in pool {
@@ -170,11 +127,11 @@ async fn replicas_with_extra_channels_are_promoted_and_repointed() {
         cluster.instances[0].mysql_port
     );
     for ordinal in [1, 2] {
-        run(&mut admin(&cluster, ordinal).await, &add_channel).await;
+        admin(&cluster, ordinal).await.run(&add_channel).await;
     }
     switch_over(&cluster, 0, 1).await;
     cluster.attach(2, 1).await;
-    run(&mut admin(&cluster, 1).await, "CREATE DATABASE later").await;
+    admin(&cluster, 1).await.run("CREATE DATABASE later").await;
     wait_for_replica(&cluster, 2, 1).await;
     let receivers = "SELECT CONCAT(channel_name, ':', service_state) \
          FROM performance_schema.replication_connection_status ORDER BY channel_name";
@@ -194,15 +151,15 @@ async fn names_cascading_foreign_keys_that_replicas_apply_differently() {
     let mut session = admin(&cluster, 0).await;
     let tables = "USE shop; CREATE TABLE parent (a INT PRIMARY KEY); CREATE TABLE child (a INT, \
          FOREIGN KEY (a) REFERENCES parent (a) ON DELETE CASCADE)";
-    run(&mut session, tables).await;
+    session.run(tables).await;
     // The same scan raises this warning last.
     wait_for_warning(&cluster, 0, "TablesWithoutPrimaryKey").await;
     let warnings = cluster.state(0).await.warnings;
     let warning = warnings.iter().find(|it| it.reason == "UnsafeForeignKeys");
-    let version: Option<String> = session.query_first("SELECT @@version").await.unwrap();
+    let version: String = session.value("SELECT @@version").await;
     assert_eq!(
         warning.map(|it| it.message.contains(": shop.child. ")),
-        version.unwrap().starts_with("9.").then_some(true)
+        version.starts_with("9.").then_some(true)
     );
 }
 
@@ -214,7 +171,7 @@ async fn names_keyless_and_memory_tables_without_opening_them() {
          CREATE TABLE plain (a INT); CREATE TABLE nullable (a INT UNIQUE); \
          CREATE TABLE keyed (a INT NOT NULL UNIQUE); CREATE VIEW v AS SELECT 1; \
          SET sql_generate_invisible_primary_key=ON; CREATE TABLE hidden (a INT); FLUSH TABLES";
-    run(&mut session, tables).await;
+    session.run(tables).await;
     let names_tables = |state: &AgentState| {
         let named = |names| state.warnings.iter().any(|w| w.message.contains(names));
         named("no primary key: shop.nullable, shop.plain. ") && named("engine: shop.cache. ")
@@ -222,9 +179,9 @@ async fn names_keyless_and_memory_tables_without_opening_them() {
     cluster
         .wait_for_state(0, "both warnings", names_tables)
         .await;
-    let open: Vec<mysql_async::Row> = session.query("SHOW OPEN TABLES FROM shop").await.unwrap();
+    let open: Vec<mysql_async::Row> = session.rows("SHOW OPEN TABLES FROM shop").await;
     assert_eq!(open, []);
-    run(&mut session, "DROP TABLE cache, plain, nullable").await;
+    session.run("DROP TABLE cache, plain, nullable").await;
     let is_clear = |state: &AgentState| !state.warnings.iter().any(|w| w.reason.contains("Tables"));
     cluster.wait_for_state(0, "no warnings", is_clear).await;
 }
@@ -235,33 +192,26 @@ async fn catch_up_reports_changed_rows_and_ends_when_replication_resumes() {
     let mut primary = admin(&cluster, 0).await;
     let mut replica = admin(&cluster, 1).await;
     let table = "CREATE TABLE shop.t (id INT PRIMARY KEY); INSERT INTO shop.t VALUES (1), (2), (3)";
-    run(&mut primary, table).await;
+    primary.run(table).await;
     wait_for_replica(&cluster, 1, 0).await;
     // The agent does not kill sessions with a replication user's name, so the applier stays blocked.
     let reader = "CREATE USER 'kz_test-0'@localhost; GRANT ALL ON *.* TO 'kz_test-0'@localhost";
-    run(&mut primary, reader).await;
+    primary.run(reader).await;
     wait_for_replica(&cluster, 1, 0).await;
     let mut reader = login(&cluster.instances[1], "kz_test-0", "").await.unwrap();
-    run(
-        &mut reader,
-        "BEGIN; SELECT * FROM shop.t WHERE id=3 FOR SHARE",
-    )
-    .await;
-    run(&mut primary, "DELETE FROM shop.t").await;
+    reader
+        .run("BEGIN; SELECT * FROM shop.t WHERE id=3 FOR SHARE")
+        .await;
+    primary.run("DELETE FROM shop.t").await;
     let waits = "SELECT COUNT(*) FROM performance_schema.data_lock_waits";
     wait_for_rows(&mut replica, waits, &["1"]).await;
     cluster.execute(1, Command::Fence).await;
-    assert_eq!(
-        cluster.send(1, Command::CatchUp).await.outcome,
-        CommandOutcome::Started
-    );
+    cluster.start_job(1, Command::CatchUp).await;
     let stage = "1 transaction to apply, 2 rows changed in the current one";
     let has_stage = |state: &AgentState| state.job.as_ref().is_some_and(|job| job.stage == stage);
     cluster.wait_for_state(1, stage, has_stage).await;
     cluster.attach(1, 0).await;
-    let state = cluster
-        .wait_for_state(1, "no job", |state| state.job.is_none())
-        .await;
+    let state = cluster.wait_for_job_end(1).await;
     assert_eq!(state.job_failure, None);
     wait_for_rows(&mut reader, waits, &["1"]).await;
 }

@@ -1,11 +1,12 @@
 //! A one-time event with `ON COMPLETION PRESERVE` does not run again on another primary.
 
-use mysql_async::{Conn, prelude::Queryable};
+use mysql_async::Conn;
 use wire::{AgentState, Command, source::SeedMethod};
 
-use super::{admin, run, switch_over, wait_for_replica, wait_for_rows, wait_for_warning};
+use super::{admin, switch_over, wait_for_replica};
 use crate::tier::source::{Release, Source};
-use crate::tier::{Cluster, backup::wait_until};
+use crate::tier::wait::{wait_for_rows, wait_for_warning, wait_until};
+use crate::tier::{Cluster, sql::Sql};
 
 const SETUP: &str = "SET GLOBAL event_scheduler=OFF; CREATE DATABASE d; \
      CREATE TABLE d.runs (id SERIAL); CREATE USER owner; GRANT ALL ON d.* TO owner";
@@ -27,26 +28,24 @@ fn twenty_due_events() -> String {
 async fn assert_none_can_run(session: &mut Conn) {
     let query = "SELECT DISTINCT CONCAT_WS(' ', @@event_scheduler, status, definer, last_executed) \
          FROM information_schema.events";
-    let states: Vec<String> = session.query(query).await.unwrap();
+    let states: Vec<String> = session.rows(query).await;
     assert_eq!(states, ["ON REPLICA_SIDE_DISABLED owner@%"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cloned_replica_repeats_no_event_after_a_switchover() {
-    let cluster = Cluster::start_empty(2).await;
-    cluster.bootstrap().await;
+    let cluster = Cluster::start_bootstrapped(2).await;
     cluster.enable_writes(0, 0).await;
     let mut old = admin(&cluster, 0).await;
-    run(&mut old, SETUP).await;
-    run(&mut old, &twenty_due_events()).await;
-    let donor = cluster.endpoint(0).await;
-    cluster.send(1, Command::Clone { donor }).await;
+    old.run(SETUP).await;
+    old.run(twenty_due_events()).await;
+    cluster.start_clone(1, 0).await;
     cluster.join(1, 0).await;
-    run(&mut old, "SET GLOBAL event_scheduler=ON").await;
+    old.run("SET GLOBAL event_scheduler=ON").await;
     wait_for_rows(&mut old, RUNS, &["20"]).await;
     // To the successor, this event looks like one that ran after the last survey.
-    run(&mut old, "SET GLOBAL event_scheduler=OFF").await;
-    run(&mut old, &due_event("unsure")).await;
+    old.run("SET GLOBAL event_scheduler=OFF").await;
+    old.run(due_event("unsure")).await;
     let pending = "SELECT event_name FROM mysql.katazuke_events WHERE enabled";
     wait_for_rows(&mut old, pending, &["unsure"]).await;
 
@@ -55,7 +54,7 @@ async fn a_cloned_replica_repeats_no_event_after_a_switchover() {
     assert!(warning.contains(": d.unsure. "), "{warning}");
     let mut new = admin(&cluster, 1).await;
     assert_none_can_run(&mut new).await;
-    run(&mut new, "ALTER DEFINER=owner EVENT d.unsure ENABLE").await;
+    new.run("ALTER DEFINER=owner EVENT d.unsure ENABLE").await;
     wait_for_rows(&mut new, RUNS, &["21"]).await;
     wait_for_replica(&cluster, 0, 1).await;
 }
@@ -81,7 +80,7 @@ async fn a_promoted_standby_repeats_no_event_of_its_source() {
 async fn an_event_that_cannot_be_disabled_stops_the_scheduler_but_not_writes() {
     let cluster = Cluster::start_writable(1).await;
     let script = format!("{SETUP}; {}; ALTER DATABASE d READ ONLY=1", due_event("e"));
-    run(&mut admin(&cluster, 0).await, &script).await;
+    admin(&cluster, 0).await.run(&script).await;
     cluster.stop(0).await;
     cluster.boot(0).await;
     let until = cluster.server(0).await.executed;
@@ -95,7 +94,7 @@ async fn an_event_that_cannot_be_disabled_stops_the_scheduler_but_not_writes() {
     let state = "SELECT CONCAT(@@event_scheduler, ' ', @@read_only)";
     wait_for_rows(&mut session, state, &["OFF 0"]).await;
     let repair = "ALTER DATABASE d READ ONLY=0; DROP EVENT d.e; SET GLOBAL event_scheduler=ON";
-    run(&mut session, repair).await;
+    session.run(repair).await;
     let is_clear = |state: &AgentState| state.warnings.iter().all(|it| it.reason != reason);
     cluster.wait_for_state(0, "no warning", is_clear).await;
 }
@@ -104,7 +103,10 @@ async fn an_event_that_cannot_be_disabled_stops_the_scheduler_but_not_writes() {
 async fn an_event_that_is_due_at_a_restart_waits_for_writes() {
     let cluster = Cluster::start_writable(1).await;
     let events = twenty_due_events().replace(" PRESERVE", " NOT PRESERVE");
-    run(&mut admin(&cluster, 0).await, &format!("{SETUP}; {events}")).await;
+    admin(&cluster, 0)
+        .await
+        .run(format!("{SETUP}; {events}"))
+        .await;
     cluster.stop(0).await;
     cluster.boot(0).await;
     let until = cluster.server(0).await.executed;

@@ -3,13 +3,13 @@
 use std::cell::{Cell, RefCell};
 
 use differential::{Client, Kind, Phase, Report, Snapshot, Workload, seeds_from_environment};
-use mysql_async::{Conn, prelude::Queryable};
+use mysql_async::Conn;
 use tokio::task::block_in_place;
 
-use super::{admin, assert_like_twin, mistake, numbers, on_both, rows, run, summary};
-use crate::no_op_transactions::wait_until_applied;
-use crate::tier::recover::AdminClient;
-use crate::tier::{Cluster, backup::Backups, wrappers::client_program};
+use super::{assert_like_twin, mistake, numbers, on_both, rows, summary};
+use crate::tier::sql::Sql;
+use crate::tier::wait::wait_until_applied;
+use crate::tier::{Cluster, backup::Backups, recover::AdminClient, wrappers::client_program};
 
 const GENERATED: [&str; 4] = ["orders", "batched", "updated", "dropped"];
 const WITH_JSON_TYPES: &str = "*, (SELECT GROUP_CONCAT(JSON_TYPE(v)) FROM JSON_TABLE(JSON_EXTRACT(\
@@ -34,17 +34,15 @@ async fn create_tables(cluster: &Cluster, client: &mut Conn) {
                 .unwrap();
         }
     });
-    run(
-        client,
-        "CREATE DATABASE twin; SET sql_mode='', group_concat_max_len=9999",
-    )
-    .await;
+    client
+        .run("CREATE DATABASE twin; SET sql_mode='', group_concat_max_len=9999")
+        .await;
     for (table, seed) in GENERATED.into_iter().zip(seeds.cycle()) {
         let list = format!(
             "SELECT GROUP_CONCAT(column_name) FROM information_schema.columns \
              WHERE table_schema='Seed{seed}_Main' AND table_name='AllTypes' AND column_name<>'id'"
         );
-        let list: String = client.query_first(list).await.unwrap().unwrap();
+        let list: String = client.value(list).await;
         let script = format!(
             "CREATE TABLE {table} LIKE Seed{seed}_Main.AllTypes;
              INSERT INTO {table} (id, {list}) SELECT i, {list} FROM Seed{seed}_Main.AllTypes
@@ -76,7 +74,7 @@ async fn create_tables(cluster: &Cluster, client: &mut Conn) {
 #[tokio::test(flavor = "multi_thread")]
 async fn four_mistakes_under_load_are_undone_except_for_planted_conflicts() {
     let cluster = Cluster::start_writable(2).await;
-    let client = &mut admin(&cluster, 0).await;
+    let client = &mut cluster.admin(0).await;
     create_tables(&cluster, client).await;
     let mut backups = Backups::new().await;
     backups.mount_keys();
@@ -88,7 +86,7 @@ async fn four_mistakes_under_load_are_undone_except_for_planted_conflicts() {
 
     let is_done = Cell::new(false);
     let load = async {
-        let client = &mut admin(&cluster, 0).await;
+        let client = &mut cluster.admin(0).await;
         for id in (1000..).take_while(|_| !is_done.get()) {
             let script = format!(
                 "INSERT INTO batched (id) VALUES ({id}); \
@@ -175,7 +173,7 @@ async fn four_mistakes_under_load_are_undone_except_for_planted_conflicts() {
     assert_eq!(summary(&report), expected);
 
     // A repeat does not bring back what has since been deleted on purpose.
-    let client = &mut admin(&cluster, primary).await;
+    let client = &mut cluster.admin(primary).await;
     on_both(client, "DELETE FROM orders WHERE id=8").await;
     let repeated = backups
         .apply(&AdminClient::new(&cluster.instances[primary]), "r4")

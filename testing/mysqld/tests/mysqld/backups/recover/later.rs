@@ -4,10 +4,9 @@ use std::{cell::Cell, io};
 
 use recovery::{Archive, Logged, Recovery, Request};
 
-use super::{admin, limits::SETTINGS, mistake, rows, run, summary};
+use super::{limits::SETTINGS, mistake, rows, summary};
 use crate::backups::{archive, assert_contains};
-use crate::tier::recover::AdminClient;
-use crate::tier::{Cluster, backup::Backups};
+use crate::tier::{Cluster, backup::Backups, recover::AdminClient, sql::Sql};
 
 /// For each table: the type of its key, the key of a row that stays untouched, and another key.
 const KEYS: [[&str; 4]; 9] = [
@@ -49,7 +48,7 @@ impl Archive for Racing<'_> {
         self.0.read(request, each).await?;
         let (script, rest) = self.2.get().split_first().unwrap();
         self.2.set(rest);
-        run(&mut admin(self.1, 0).await, script).await;
+        self.1.admin(0).await.run(script).await;
         Ok(())
     }
 }
@@ -59,23 +58,23 @@ async fn a_row_that_was_changed_back_is_a_conflict() {
     let (cluster, backups, archiver) =
         archive(Cluster::start_writable_with(1, &SETTINGS).await).await;
     backups.create(&cluster, &[0], &["--name=base"]).await;
-    let client = &mut admin(&cluster, 0).await;
+    let client = &mut cluster.admin(0).await;
     let schema = "SET NAMES utf8mb4; USE shop; CREATE TABLE t (v INT, id CHAR PRIMARY KEY);
         INSERT INTO t VALUES (1, 'a'), (1, 'b'), (1, 'c'), (1, 'd'), (1, 'e'), (1, 'f');
         CREATE TABLE emptied (id SERIAL); INSERT INTO emptied VALUES (1)";
-    run(client, schema).await;
+    client.run(schema).await;
     let mut gtids = mistake(client, "DELETE FROM t WHERE id<='b'; DELETE FROM emptied").await;
     // This follows the damage to the row a, and precedes that to the row d.
     let between =
         "INSERT INTO t VALUES (5, 'A'); DELETE FROM t WHERE id='a'; UPDATE t SET v=3 WHERE id='d'";
-    run(client, between).await;
+    client.run(between).await;
     gtids = gtids.union(&mistake(client, "UPDATE t SET v=0").await);
     for [table, kind, one, other] in KEYS {
         let create = format!(
             "CREATE TABLE {table} (k {kind}, n INT, PRIMARY KEY (n, k));
              INSERT INTO {table} VALUES ({one}, 1), ({other}, 1)"
         );
-        run(client, &create).await;
+        client.run(&create).await;
         gtids = gtids.union(&mistake(client, &format!("DELETE FROM {table}")).await);
     }
     archiver.wait_for_round().await;
@@ -85,11 +84,11 @@ async fn a_row_that_was_changed_back_is_a_conflict() {
 
     for [table, _, _, other] in KEYS {
         let again = format!("INSERT INTO {table} VALUES ({other}, 1); DELETE FROM {table}");
-        run(client, &again).await;
+        client.run(&again).await;
     }
     let later = "UPDATE t SET v=7 WHERE id='c'; UPDATE t SET v=0 WHERE id='c';
         ALTER TABLE t ADD INDEX (v); TRUNCATE emptied";
-    run(client, later).await;
+    client.run(later).await;
     let scripts = [
         "UPDATE shop.t SET v=7 WHERE id='e'; UPDATE shop.t SET v=0 WHERE id='e'",
         "UPDATE shop.t SET v=9 WHERE id='f'",

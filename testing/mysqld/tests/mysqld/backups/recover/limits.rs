@@ -1,9 +1,8 @@
 //! Unusual tables and statements, which are either put back exactly or refused.
 
-use super::{admin, assert_like_twin, mistake, numbers, on_both, rows, run, summary};
+use super::{assert_like_twin, mistake, numbers, on_both, rows, summary};
 use crate::backups::{archive, assert_contains};
-use crate::tier::Cluster;
-use crate::tier::recover::AdminClient;
+use crate::tier::{Cluster, recover::AdminClient, sql::Sql};
 
 pub(super) const SETTINGS: [&str; 5] = [
     "sql_mode=ANSI,TRADITIONAL,NO_BACKSLASH_ESCAPES",
@@ -29,8 +28,8 @@ async fn each_table_is_exact_or_refused_with_its_reason() {
     let (cluster, backups, archiver) =
         archive(Cluster::start_writable_with(1, &SETTINGS).await).await;
     backups.create(&cluster, &[0], &["--name=base"]).await;
-    let client = &mut admin(&cluster, 0).await;
-    run(client, "CREATE DATABASE twin; SET NAMES utf8mb4").await;
+    let client = &mut cluster.admin(0).await;
+    client.run("CREATE DATABASE twin; SET NAMES utf8mb4").await;
     on_both(client, SCHEMA).await;
     on_both(
         client,
@@ -41,7 +40,7 @@ async fn each_table_is_exact_or_refused_with_its_reason() {
         let create = format!(
             "CREATE TABLE {table} (id INT PRIMARY KEY, v INT); INSERT INTO {table} VALUES (1, 1)"
         );
-        run(client, &create).await;
+        client.run(&create).await;
     }
     let others = "CREATE TRIGGER a BEFORE INSERT ON fired FOR EACH ROW SET NEW.v=0;
         CREATE TRIGGER b BEFORE INSERT ON audited FOR EACH ROW SET NEW.v=0;
@@ -49,7 +48,7 @@ async fn each_table_is_exact_or_refused_with_its_reason() {
         CREATE TABLE other.a (id SERIAL, FOREIGN KEY (id) REFERENCES z (id));
         CREATE TABLE other.unused (id SERIAL); CREATE VIEW other.v AS SELECT 1 AS one;
         INSERT INTO other.z () VALUES (); INSERT INTO other.a VALUES (1)";
-    run(client, others).await;
+    client.run(others).await;
     let script = "UPDATE `é`` t` SET u=u+10; TRUNCATE Emptied; DELETE FROM `é`` t`;
         DELETE FROM tree WHERE id=5; DELETE FROM days WHERE v=1; ALTER TABLE days TRUNCATE PARTITION ALL;
         DELETE FROM keyless WHERE v=1 LIMIT 2; DELETE FROM fired; DELETE FROM widened;
@@ -58,7 +57,9 @@ async fn each_table_is_exact_or_refused_with_its_reason() {
     let gtids = mistake(client, script).await;
     let later = format!("REPLACE INTO emptied SELECT i, 'new' FROM {}", numbers(20));
     on_both(client, &later).await;
-    run(client, "ALTER TABLE widened ADD c INT; DROP TABLE gone").await;
+    client
+        .run("ALTER TABLE widened ADD c INT; DROP TABLE gone")
+        .await;
     archiver.wait_for_round().await;
 
     let primary = AdminClient::new(&cluster.instances[0]);
@@ -111,7 +112,7 @@ async fn each_table_is_exact_or_refused_with_its_reason() {
         "UPDATE emptied SET id=id+1000 WHERE v='new'; DROP TRIGGER a;
          {create}; PREPARE s FROM @s; EXECUTE s; INSERT INTO keyless SELECT * FROM r.keyless"
     );
-    run(client, &advice).await;
+    client.run(&advice).await;
     let repeated = summary(&backups.apply_by_value(&primary, "r").await.unwrap());
     assert_eq!(
         repeated[..4],
@@ -125,7 +126,7 @@ async fn each_table_is_exact_or_refused_with_its_reason() {
     assert_like_twin(client, "*", &["keyless"]).await;
 
     let cycle = "ALTER TABLE other.z ADD FOREIGN KEY (id) REFERENCES a (id)";
-    run(client, cycle).await;
+    client.run(cycle).await;
     let gtids = mistake(client, "DROP TABLE other.a, other.z").await;
     archiver.wait_for_round().await;
     backups.find_damage(primary.instance, &gtids).await.unwrap();
@@ -138,12 +139,12 @@ async fn each_table_is_exact_or_refused_with_its_reason() {
 async fn changes_by_hand_are_kept_in_the_table_and_refused_in_the_saved_rows() {
     let (cluster, backups, archiver) = archive(Cluster::start_writable(1).await).await;
     backups.create(&cluster, &[0], &["--name=base"]).await;
-    let client = &mut admin(&cluster, 0).await;
+    let client = &mut cluster.admin(0).await;
     let schema = "CREATE TABLE shop.t (id TEXT, v INT, PRIMARY KEY (id(9)));
         INSERT INTO shop.t VALUES ('a', 1), ('b', 1)";
-    run(client, schema).await;
+    client.run(schema).await;
     let gtids = mistake(client, "UPDATE t SET v=2; TRUNCATE t").await;
-    run(client, "INSERT INTO t VALUES ('b', 2)").await;
+    client.run("INSERT INTO t VALUES ('b', 2)").await;
     archiver.wait_for_round().await;
     let primary = AdminClient::new(&cluster.instances[0]);
     backups.find_damage(primary.instance, &gtids).await.unwrap();
@@ -154,11 +155,10 @@ async fn changes_by_hand_are_kept_in_the_table_and_refused_in_the_saved_rows() {
     let report = backups.apply_by_value(&primary, "r").await.unwrap();
     assert_eq!(summary(&report), ["t 2/2/3 b"]);
     assert_eq!(rows(client, "TABLE t").await, [["'a'", "1"], ["'b'", "2"]]);
-
-    run(client, "UPDATE r.t SET id='c' WHERE id='b'").await;
+    client.run("UPDATE r.t SET id='c' WHERE id='b'").await;
     let error = backups.apply(&primary, "r").await.unwrap_err();
     assert_contains(&error.to_string(), &["`r`.`t` have been changed"]);
-    run(client, "DELETE FROM r.katazuke_recovery").await;
+    client.run("DELETE FROM r.katazuke_recovery").await;
     let error = backups.save_rows(&primary, "r").await.unwrap_err();
     assert_contains(&error.to_string(), &["`t` differ"]);
 }

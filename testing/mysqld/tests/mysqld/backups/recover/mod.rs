@@ -9,31 +9,18 @@ use gtid::GtidSet;
 use mysql_async::{Conn, Row, prelude::Queryable};
 use recovery::Report;
 
-use crate::tier::Cluster;
-
-async fn admin(cluster: &Cluster, ordinal: usize) -> Conn {
-    cluster.instances[ordinal].admin_client().await.unwrap()
-}
-
-async fn run(client: &mut Conn, script: &str) {
-    for statement in script.split(';') {
-        let result = client.query_drop(statement).await;
-        result.unwrap_or_else(|error| panic!("{statement}: {error}"));
-    }
-}
+use crate::tier::sql::Sql;
 
 async fn on_both(client: &mut Conn, script: &str) {
-    run(client, &format!("USE twin; {script}; USE shop; {script}")).await;
+    client
+        .run(format!("USE twin; {script}; USE shop; {script}"))
+        .await;
 }
 
 /// Runs statements in `shop`, and returns their GTIDs. A tag tells them from those of other sessions.
 async fn mistake(client: &mut Conn, script: &str) -> GtidSet {
     let tagged = async |client: &mut Conn| {
-        let all: String = client
-            .query_first("SELECT @@gtid_executed")
-            .await
-            .unwrap()
-            .unwrap();
+        let all: String = client.value("SELECT @@gtid_executed").await;
         let (all, mut tagged) = (all.parse::<GtidSet>().unwrap(), GtidSet::new());
         for (uuid, tag, interval) in all.intervals().filter(|it| it.1.is_some()) {
             tagged.insert_interval(uuid, tag.cloned(), interval);
@@ -43,7 +30,7 @@ async fn mistake(client: &mut Conn, script: &str) -> GtidSet {
     let before = tagged(client).await;
     let script =
         format!("USE shop; SET gtid_next='AUTOMATIC:bad'; {script}; SET gtid_next=AUTOMATIC");
-    run(client, &script).await;
+    client.run(&script).await;
     tagged(client).await.subtract(&before)
 }
 

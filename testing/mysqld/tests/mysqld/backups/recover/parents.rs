@@ -1,8 +1,8 @@
 //! Later changes to parents, whose cascades the saved rows have missed.
 
-use super::{admin, assert_like_twin, mistake, numbers, on_both, rows, run, summary};
+use super::{assert_like_twin, mistake, numbers, on_both, rows, summary};
 use crate::backups::archive;
-use crate::tier::{Cluster, recover::AdminClient};
+use crate::tier::{Cluster, recover::AdminClient, sql::Sql};
 
 const SCHEMA: &str = "CREATE TABLE shops (id INT PRIMARY KEY);
     CREATE TABLE users (shop INT, id INT PRIMARY KEY, mail CHAR(9) UNIQUE, v INT,
@@ -47,8 +47,8 @@ async fn a_row_whose_parent_was_replaced_is_a_conflict() {
     let (cluster, backups, archiver) =
         archive(Cluster::start_writable_with(1, &settings).await).await;
     backups.create(&cluster, &[0], &["--name=base"]).await;
-    let client = &mut admin(&cluster, 0).await;
-    run(client, "CREATE DATABASE twin").await;
+    let client = &mut cluster.admin(0).await;
+    client.run("CREATE DATABASE twin").await;
     on_both(client, SCHEMA).await;
     on_both(
         client,

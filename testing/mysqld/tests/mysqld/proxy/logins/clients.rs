@@ -2,13 +2,12 @@
 
 use std::process::Command;
 
-use mysql_async::prelude::Queryable;
 use testbed::host::Progress;
 use testbed::tools;
 use tokio::task::block_in_place;
 
 use crate::proxy::{Transport::Plaintext, administer, connect_driver, start_cluster};
-use crate::tier::{proxy::Proxy, wrappers::client_program};
+use crate::tier::{proxy::Proxy, sql::Sql, wrappers::client_program};
 
 const ACCOUNT: &str = "CREATE USER plain IDENTIFIED BY 'secret' \
      FAILED_LOGIN_ATTEMPTS 1 PASSWORD_LOCK_TIME 1";
@@ -73,9 +72,10 @@ async fn compression_is_refused_by_name_unless_the_client_can_do_without() {
 async fn a_remembered_password_changes_no_verdict() {
     let cluster = start_cluster(1).await;
     administer(&cluster, 0, ACCOUNT).await;
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
-    let status = admin.query_first("SHOW STATUS LIKE 'Caching_sha2_password_rsa_public_key'");
-    let (_, key): (String, String) = status.await.unwrap().unwrap();
+    let mut admin = cluster.admin(0).await;
+    let (_, key): (String, String) = admin
+        .value("SHOW STATUS LIKE 'Caching_sha2_password_rsa_public_key'")
+        .await;
     let key_file = cluster.instances[0].path("pinned.pem");
     std::fs::write(&key_file, key).unwrap();
     let pinned = format!("--server-public-key-path={}", key_file.display());

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use mysql_async::{Conn, prelude::Queryable};
+use mysql_async::Conn;
 
 use crate::proxy::{
     SESSIONS,
     Transport::{Plaintext, Tls},
     administer,
     client::{Client, Eof},
-    connect_driver, eventually, start_cluster, wait_for_count,
+    connect_driver, start_cluster, wait_for_count,
 };
-use crate::tier::{WAIT_TIMEOUT, proxy::Proxy};
+use crate::tier::{WAIT_TIMEOUT, proxy::Proxy, sql::Sql, wait::eventually};
 
 const TIME_WAIT: &str = "06";
 
@@ -72,7 +72,7 @@ async fn short_connections_block_no_source_ports() {
 async fn rows_read(admin: &mut Conn) -> u64 {
     let query = "SELECT SUM(variable_value) FROM performance_schema.global_status \
          WHERE variable_name LIKE 'Handler_read%'";
-    admin.query_first(query).await.unwrap().unwrap()
+    admin.value(query).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -85,7 +85,7 @@ async fn a_login_does_not_read_every_account() {
         .map(|n| format!("any{n}, near{n}@'127.%'"))
         .collect();
     administer(&cluster, 0, &format!("CREATE USER {}", accounts.join(","))).await;
-    let mut admin = cluster.instances[0].admin_client().await.unwrap();
+    let mut admin = cluster.admin(0).await;
     let before = rows_read(&mut admin).await;
     for _ in 0..LOGINS {
         Client::connect(proxy.port).await;

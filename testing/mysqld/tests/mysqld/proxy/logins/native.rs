@@ -1,6 +1,5 @@
 //! Accounts with `mysql_native_password`, which only MySQL 8.4 has.
 
-use mysql_async::prelude::Queryable;
 use wire::{AgentState, Command, VolumeState};
 
 use super::clients::run_php;
@@ -10,7 +9,7 @@ use crate::proxy::{
     client::{CLOSED, Client, Plugins},
     connect_driver,
 };
-use crate::tier::{Cluster, proxy::Proxy};
+use crate::tier::{Cluster, proxy::Proxy, sql::Sql};
 
 const ACCOUNTS: &str = "CREATE USER legacy IDENTIFIED WITH mysql_native_password BY 'old';
     ALTER USER legacy IDENTIFIED BY 'new' RETAIN CURRENT PASSWORD;
@@ -34,8 +33,7 @@ async fn start_8_4() -> Cluster {
         instance.wait_for_state("empty volume", is_empty).await;
     }
     cluster.bootstrap().await;
-    let donor = cluster.endpoint(0).await;
-    cluster.send(1, Command::Clone { donor }).await;
+    cluster.start_clone(1, 0).await;
     cluster.join(1, 0).await;
     cluster.execute(0, Command::SemiSync { k: 1 }).await;
     cluster.execute(0, Command::Open { k: 1 }).await;
@@ -90,8 +88,8 @@ async fn native_accounts_are_judged_by_mysqld_and_their_sessions_move() {
         assert_eq!(session.row("SELECT @@server_uuid").await, new_primary);
     }
     for driver in &mut drivers {
-        let server = driver.query_first("SELECT @@server_uuid").await.unwrap();
-        assert_eq!(server, Some(new_primary.clone()));
+        let server: String = driver.value("SELECT @@server_uuid").await;
+        assert_eq!(server, new_primary);
     }
 
     // A session moves only while the password of its login is valid.

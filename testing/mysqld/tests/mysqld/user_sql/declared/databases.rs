@@ -1,14 +1,12 @@
 //! Declared databases and their init scripts.
 
-use std::time::Duration;
-
 use syntax::quote;
-use tokio::time::{Instant, interval};
 use wire::sql_object::{Database, InitScript, InitState, Operation, Response, Sensitive};
 
 use super::{AWKWARD, Resource, rows};
-use crate::tier::{Cluster, WAIT_TIMEOUT};
-use crate::user_sql::{admin, run, switch_over, wait_for_replica, wait_for_rows, wait_for_warning};
+use crate::tier::wait::{retry, wait_for_rows, wait_for_warning};
+use crate::tier::{Cluster, sql::Sql};
+use crate::user_sql::{admin, switch_over, wait_for_replica};
 
 const APPLIED: Response = Response::Database { init: None };
 
@@ -33,21 +31,20 @@ const fn init(state: InitState) -> Response {
 
 /// Repeats the request while the script is running.
 async fn run_script(resource: Resource<'_>, desired: &Database) -> Response {
-    let deadline = Instant::now() + WAIT_TIMEOUT;
-    let mut polls = interval(Duration::from_millis(20));
-    loop {
+    retry(async || {
         let response = resource.send(ensure(desired)).await;
-        if response != init(InitState::Running) {
-            return response;
+        if response == init(InitState::Running) {
+            return Err("the script is still running".to_owned());
         }
-        assert!(polls.tick().await < deadline, "the script is still running");
-    }
+        Ok(response)
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn manages_only_its_own_or_adopted_databases() {
     let cluster = Cluster::start_writable(1).await;
-    run(&mut admin(&cluster, 0).await, "CREATE DATABASE legacy").await;
+    admin(&cluster, 0).await.run("CREATE DATABASE legacy").await;
     let mut desired = Database::default();
     for name in ["legacy", "shop"] {
         let resource = Resource::new(&cluster, name);
@@ -129,7 +126,7 @@ async fn init_sql_runs_once_and_only_in_its_database() {
         init(InitState::Succeeded)
     );
     let insert = format!("INSERT INTO {database}.t (v) VALUES ('later')");
-    run(&mut admin(&cluster, 0).await, &insert).await;
+    admin(&cluster, 0).await.run(&insert).await;
     let values = format!("SELECT v FROM {database}.t ORDER BY id");
     assert_eq!(rows(&cluster, 0, &values).await, ["Ü;", "LATER"]);
 
@@ -201,11 +198,13 @@ async fn definers_follow_a_change_of_partial_revokes() {
     let mut replica = admin(&cluster, 1).await;
     for (setting, expected) in [("ON", &["my_db"][..]), ("OFF", &[r"m\%", r"my\_db"])] {
         let set = format!("SET GLOBAL partial_revokes = {setting}");
-        run(&mut replica, &set).await;
+        replica.run(&set).await;
         // A commit ends the agent's idle delay.
-        run(&mut primary, &format!("{set}; CREATE DATABASE `{setting}`")).await;
+        primary
+            .run(format!("{set}; CREATE DATABASE `{setting}`"))
+            .await;
         wait_for_rows(&mut primary, granted, expected).await;
-        run(&mut primary, "INSERT INTO my_db.t VALUES ()").await;
+        primary.run("INSERT INTO my_db.t VALUES ()").await;
         wait_for_rows(&mut replica, granted, expected).await;
         if setting == "ON" {
             let warning = wait_for_warning(&cluster, 0, "InitSQLDefinerLacksPrivileges").await;

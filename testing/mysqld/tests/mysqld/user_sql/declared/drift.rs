@@ -4,13 +4,13 @@ use wire::sql_object::User;
 
 use super::users::{applied, ensure, grant, user};
 use super::{Resource, rows};
-use crate::tier::Cluster;
-use crate::user_sql::{admin, run, statement_total};
+use crate::tier::{Cluster, sql::Sql};
+use crate::user_sql::{admin, statement_total};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reverts_every_kind_of_grant_without_reading_those_of_other_accounts() {
     let cluster = Cluster::start_writable_with(1, &["partial_revokes=ON"]).await;
-    let mut session = cluster.instances[0].admin_client().await.unwrap();
+    let mut session = cluster.admin(0).await;
     let others: Vec<String> = (0..200).map(|it| format!("tenant{it}")).collect();
     let others = others.join(",");
     let setup = format!(
@@ -20,7 +20,7 @@ async fn reverts_every_kind_of_grant_without_reading_those_of_other_accounts() {
          CREATE TABLE t (id INT); CREATE TABLE `TO` (`a``, (` INT, `,` INT); \
          CREATE PROCEDURE p() DO 1; CREATE FUNCTION f() RETURNS INT RETURN 1"
     );
-    run(&mut session, &setup).await;
+    session.run(&setup).await;
     let desired = User {
         grants: vec![
             grant("Tenant_1", None, &["ALL"]),
@@ -42,7 +42,7 @@ async fn reverts_every_kind_of_grant_without_reading_those_of_other_accounts() {
          GRANT ALL ON PROCEDURE p TO web WITH GRANT OPTION; GRANT EXECUTE ON FUNCTION f TO web; \
          GRANT ALL ON other.* TO web; GRANT USAGE ON Tenant_1.* TO web WITH GRANT OPTION; \
          REVOKE DROP ON t FROM web";
-    run(&mut session, drift).await;
+    session.run(drift).await;
     assert_eq!(resource.send(ensure(&desired)).await, applied(false));
     assert_eq!(rows(&cluster, 0, "SHOW GRANTS FOR web").await, declared);
 

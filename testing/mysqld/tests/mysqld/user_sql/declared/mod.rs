@@ -6,11 +6,10 @@ mod privileges;
 mod tools;
 mod users;
 
-use mysql_async::prelude::Queryable;
 use wire::sql_object::{Operation, PATH, Request, Response};
 
 use super::admin;
-use crate::tier::{CLUSTER_UID, Cluster};
+use crate::tier::{CLUSTER_UID, Cluster, sql::Sql};
 
 /// Quotes, a backslash, wildcards and non-ASCII letters.
 const AWKWARD: &str = "o'n\"e`\\_%ü日";
@@ -51,8 +50,7 @@ impl<'a> Resource<'a> {
         };
         let instance = &self.cluster.instances[self.instance];
         let body = serde_json::to_vec(&request).unwrap();
-        let (status, body) = instance.post(&instance.operator, PATH, body).await.unwrap();
-        assert_eq!(status, 200);
+        let body = instance.call(PATH, body).await;
         serde_json::from_slice(&body).unwrap()
     }
 
@@ -68,7 +66,7 @@ impl<'a> Resource<'a> {
 }
 
 async fn rows(cluster: &Cluster, instance: usize, query: &str) -> Vec<String> {
-    admin(cluster, instance).await.query(query).await.unwrap()
+    admin(cluster, instance).await.rows(query).await
 }
 
 fn error_code<T: std::fmt::Debug>(result: mysql_async::Result<T>) -> u16 {

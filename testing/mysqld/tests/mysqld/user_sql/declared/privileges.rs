@@ -6,8 +6,8 @@ use wire::sql_object::{Grant, Response, User};
 use super::tools::documented_user;
 use super::users::{applied, ensure, grant, user};
 use super::{Resource, error_code};
-use crate::tier::Cluster;
-use crate::user_sql::{admin, login, run, wait_for_replica};
+use crate::tier::{Cluster, sql::Sql};
+use crate::user_sql::{admin, login, wait_for_replica};
 
 const SYS_VIEWS: &str = "TABLE sys.statement_analysis; TABLE sys.schema_table_statistics";
 
@@ -37,7 +37,7 @@ async fn overlapping_patterns_add_up_and_need_partial_revokes_off() {
     let mut session = login(primary, "django", "secret").await.unwrap();
     for name in ["test_ab", "test_b", "TEST_c"] {
         let script = format!("CREATE DATABASE {name}; CREATE TABLE {name}.t (id SERIAL)");
-        run(&mut session, &script).await;
+        session.run(&script).await;
     }
     assert_errors(&mut session, &[("CREATE DATABASE testxa", 1044)]).await;
 
@@ -46,7 +46,7 @@ async fn overlapping_patterns_add_up_and_need_partial_revokes_off() {
     let mut administrator = admin(&cluster, 0).await;
     for (setting, expected) in [("OFF", "exceeds 64"), ("ON", "partial_revokes is on")] {
         let set = format!("SET GLOBAL partial_revokes = {setting}");
-        run(&mut administrator, &set).await;
+        administrator.run(&set).await;
         let response = resource.send(ensure(&desired)).await;
         assert!(
             matches!(&response, Response::User { problem: Some(it), .. } if it.contains(expected)),
@@ -54,7 +54,7 @@ async fn overlapping_patterns_add_up_and_need_partial_revokes_off() {
         );
         let again = resource.send_without_write(ensure(&desired)).await;
         assert_eq!(again, response);
-        run(&mut session, "INSERT INTO test_b.t VALUES ()").await;
+        session.run("INSERT INTO test_b.t VALUES ()").await;
     }
 }
 
@@ -69,7 +69,7 @@ async fn global_select_reads_new_databases_and_no_password() {
     assert_eq!(resource.send(ensure(&desired)).await, applied(false));
     let later = "CREATE DATABASE later_db; CREATE VIEW later_db.v AS SELECT 1; \
          CREATE TABLE later_db.t (id SERIAL)";
-    run(&mut admin(&cluster, 0).await, later).await;
+    admin(&cluster, 0).await.run(later).await;
     assert_eq!(resource.send(ensure(&desired)).await, applied(false));
     let again = resource.send_without_write(ensure(&desired)).await;
     assert_eq!(again, applied(false));
@@ -79,8 +79,10 @@ async fn global_select_reads_new_databases_and_no_password() {
     for instance in &cluster.instances {
         let session = login(instance, "analyst", &desired.password.0).await;
         let session = &mut session.unwrap();
-        run(session, "TABLE later_db.t; SHOW CREATE VIEW later_db.v").await;
-        run(session, SYS_VIEWS).await;
+        session
+            .run("TABLE later_db.t; SHOW CREATE VIEW later_db.v")
+            .await;
+        session.run(SYS_VIEWS).await;
         let denied = [
             ("TABLE mysql.user", 1142),
             ("TABLE mysql.slave_master_info", 1142),
@@ -93,8 +95,8 @@ async fn global_select_reads_new_databases_and_no_password() {
              WHERE table_schema = 'performance_schema' \
              AND column_name REGEXP 'sql_text|sample_text|info$|^data$|variable_value'";
         let mut texts = String::new();
-        for query in session.query::<String, _>(query).await.unwrap() {
-            let values: Vec<Option<String>> = session.query(query).await.unwrap();
+        for query in session.rows::<String>(query).await {
+            let values: Vec<Option<String>> = session.rows(query).await;
             texts.extend(values.into_iter().flatten());
         }
         assert!(texts.contains("<secret>"));
@@ -110,17 +112,17 @@ async fn the_read_only_account_cannot_write() {
     let cluster = Cluster::start_writable(1).await;
     let primary = &cluster.instances[0];
     let setup = "CREATE TABLE shop.t (id SERIAL); CREATE PROCEDURE shop.p() DELETE FROM shop.t";
-    run(&mut admin(&cluster, 0).await, setup).await;
+    admin(&cluster, 0).await.run(setup).await;
     let password = std::fs::read_to_string(primary.path("run/reader")).unwrap();
     let mut session = login(primary, "katazuke_reader", &password).await.unwrap();
     let reads = "TABLE shop.t; SHOW REPLICA STATUS; SET transaction_read_only = OFF";
-    run(&mut session, reads).await;
-    run(&mut session, SYS_VIEWS).await;
+    session.run(reads).await;
+    session.run(SYS_VIEWS).await;
     let query = "SELECT DISTINCT security_type FROM information_schema.routines \
          WHERE routine_schema = 'sys'";
-    let security: Vec<String> = session.query(query).await.unwrap();
+    let security: Vec<String> = session.rows(query).await;
     assert_eq!(security, ["INVOKER"]);
-    let processes: Vec<Row> = session.query("SHOW PROCESSLIST").await.unwrap();
+    let processes: Vec<Row> = session.rows("SHOW PROCESSLIST").await;
     assert!(processes.len() > 1);
     let denied = [
         ("INSERT INTO shop.t VALUES ()", 1142),
@@ -144,7 +146,7 @@ async fn the_read_only_account_cannot_block_a_promotion() {
     let password = std::fs::read_to_string(replica.path("run/reader")).unwrap();
     let mut session = login(replica, "katazuke_reader", &password).await.unwrap();
     let lock = "BEGIN; SELECT * FROM mysql.slave_master_info FOR SHARE";
-    run(&mut session, lock).await;
+    session.run(lock).await;
     cluster.kill_mysqld(0).await;
     cluster.increment_epoch();
     cluster.promote(1, 0).await;

@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
-use std::time::Duration;
 
 use futures::TryStreamExt;
 use mysql_async::binlog::events::EventData;
@@ -13,16 +12,14 @@ use testbed::tools::{self, Tool};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::task::block_in_place;
-use tokio::time::{Instant, interval};
 use wire::sql_object::User;
 
 use super::users::{applied, ensure, user};
 use super::{Resource, error_code, rows};
 use crate::tier::instance::{Instance, free_port};
-use crate::tier::wrappers::client_program;
 use crate::tier::writers::{Writers, wait_for_writes};
-use crate::tier::{Cluster, WAIT_TIMEOUT};
-use crate::user_sql::{admin, login, run, wait_for_replica};
+use crate::tier::{Cluster, sql::Sql, wait::retry, wrappers::client_program};
+use crate::user_sql::{admin, login, wait_for_replica};
 
 const GUIDE: &str = concat!(
     include_str!("../../../../../../docs/guide/users.md"),
@@ -48,7 +45,7 @@ async fn start(name: &str) -> Cluster {
     let schema = "CREATE DATABASE orders; \
          CREATE TABLE orders.states (id INT AUTO_INCREMENT PRIMARY KEY, name TEXT); \
          INSERT INTO orders.states (name) VALUES ('open'), ('paid')";
-    run(&mut admin(&cluster, 0).await, schema).await;
+    admin(&cluster, 0).await.run(schema).await;
     let operation = ensure(&documented_user(name));
     let response = Resource::new(&cluster, name).send(operation).await;
     assert_eq!(response, applied(false));
@@ -83,14 +80,8 @@ impl Drop for Exporter {
 }
 
 async fn scrape(port: u16) -> String {
-    let deadline = Instant::now() + WAIT_TIMEOUT;
-    let mut polls = interval(Duration::from_millis(50));
-    let mut stream = loop {
-        match TcpStream::connect(("127.0.0.1", port)).await {
-            Ok(stream) => break stream,
-            Err(error) => assert!(polls.tick().await < deadline, "{error}"),
-        }
-    };
+    let connect = async || TcpStream::connect(("127.0.0.1", port)).await;
+    let mut stream = retry(async || connect().await.map_err(|it| it.to_string())).await;
     let request = b"GET /metrics HTTP/1.0\r\n\r\n";
     stream.write_all(request).await.unwrap();
     let mut response = String::new();
@@ -132,12 +123,10 @@ async fn pt_online_schema_change_keeps_concurrent_writes() {
     let primary = &cluster.instances[0];
     // The writers insert into `w`.
     let mut client = admin(&cluster, 0).await;
-    run(
-        &mut client,
-        "USE orders; CREATE VIEW w AS SELECT id FROM states",
-    )
-    .await;
-    run(&mut client, "UPDATE states SET id = id + 1000000").await;
+    client
+        .run("USE orders; CREATE VIEW w AS SELECT id FROM states")
+        .await;
+    client.run("UPDATE states SET id = id + 1000000").await;
     let identity = "SELECT CAST(table_id AS CHAR) FROM information_schema.innodb_tables \
          WHERE name = 'orders/states'";
     let before = rows(&cluster, 0, identity).await;
@@ -167,7 +156,7 @@ async fn mysqldump_includes_the_stored_programs() {
          CREATE FUNCTION f() RETURNS INT DETERMINISTIC RETURN 1; \
          CREATE TRIGGER t BEFORE INSERT ON states FOR EACH ROW DO 1; \
          CREATE EVENT e ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' DO DO 1";
-    run(&mut admin(&cluster, 0).await, programs).await;
+    admin(&cluster, 0).await.run(programs).await;
     wait_for_replica(&cluster, 1, 0).await;
     let arguments = GUIDE.lines().find_map(|it| it.strip_prefix("mysqldump "));
     let (arguments, _file) = arguments.unwrap().split_once(" > ").unwrap();
@@ -207,26 +196,24 @@ async fn debezium_statements_take_a_snapshot_and_stream_by_gtid() {
              SHOW FULL TABLES IN orders WHERE Table_Type = 'BASE TABLE'; SET autocommit = 0; \
              SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ; \
              SET SESSION lock_wait_timeout = 10; SET SESSION innodb_lock_wait_timeout = 10";
-        run(&mut session, preparation).await;
+        session.run(preparation).await;
         // The connector skips a database that it cannot read.
         let skipped = session.query_drop("SHOW FULL TABLES IN mysql").await;
         assert_eq!(error_code(skipped), 1044);
-        let status: Option<Row> = session.query_first("SHOW BINARY LOG STATUS").await.unwrap();
-        let executed: String = status.unwrap().get("Executed_Gtid_Set").unwrap();
+        let status: Row = session.value("SHOW BINARY LOG STATUS").await;
+        let executed: String = status.get("Executed_Gtid_Set").unwrap();
         let schema = "SELECT * FROM information_schema.schemata; SHOW CREATE TABLE orders.states; \
              USE orders; SHOW TABLE STATUS LIKE 'states'";
-        run(&mut session, schema).await;
-        let snapshot: Vec<String> = session.query("SELECT name FROM states").await.unwrap();
+        session.run(schema).await;
+        let snapshot: Vec<String> = session.rows("SELECT name FROM states").await;
         assert_eq!(snapshot, ["open", "paid"]);
-        run(
-            &mut session,
-            "COMMIT; SET @master_heartbeat_period = 1000000000",
-        )
-        .await;
+        session
+            .run("COMMIT; SET @master_heartbeat_period = 1000000000")
+            .await;
         streams.push((session, executed));
     }
     let insert = "INSERT INTO orders.states (name) VALUES ('sent')";
-    run(&mut admin(&cluster, 0).await, insert).await;
+    admin(&cluster, 0).await.run(insert).await;
     wait_for_replica(&cluster, 1, 0).await;
     for (session, executed) in streams {
         let (uuid, last) = executed.split_once(":1-").unwrap();

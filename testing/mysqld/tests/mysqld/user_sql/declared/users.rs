@@ -10,10 +10,10 @@ use wire::Command;
 use wire::sql_object::{Grant, Operation, Response, Sensitive, User};
 
 use super::{AWKWARD, Resource, error_code, rows};
-use crate::tier::Cluster;
+use crate::tier::{Cluster, sql::Sql, wait::wait_for_rows};
 use crate::user_sql::app_logins::wait_for_failure;
 use crate::user_sql::app_password::set_settings;
-use crate::user_sql::{admin, login, run, switch_over, wait_for_replica, wait_for_rows};
+use crate::user_sql::{admin, login, switch_over, wait_for_replica};
 
 const ACCESS_DENIED: u16 = 1045;
 
@@ -64,7 +64,7 @@ async fn awkward_names_stay_data_and_survive_a_change_of_primary() {
         "CREATE DATABASE {name}; CREATE DATABASE {similar}; CREATE DATABASE `o'n\"e``\\xyü日`; \
          CREATE TABLE shop.{name} (id INT PRIMARY KEY)"
     );
-    run(&mut admin(&cluster, 0).await, &setup).await;
+    admin(&cluster, 0).await.run(&setup).await;
     let password = format!("{AWKWARD}😀; --");
     let mut desired = User {
         grants: vec![
@@ -94,7 +94,7 @@ async fn awkward_names_stay_data_and_survive_a_change_of_primary() {
     assert_eq!(again, applied(false));
     assert_eq!(grants(&cluster, 1, AWKWARD).await, before);
     let mut session = login(primary, AWKWARD, &password).await.unwrap();
-    let visible: Vec<String> = session.query("SHOW DATABASES").await.unwrap();
+    let visible: Vec<String> = session.rows("SHOW DATABASES").await;
     assert_eq!(
         visible,
         ["information_schema", AWKWARD, "performance_schema", "shop"]
@@ -215,7 +215,7 @@ async fn changes_a_foreign_account_only_after_adoption() {
          GRANT RELOAD, CONNECTION_ADMIN ON *.* TO legacy WITH GRANT OPTION; \
          GRANT SELECT, DROP ON shop.* TO legacy; GRANT UPDATE (id), UPDATE ON shop.t TO legacy; \
          GRANT SELECT ON `s_%`.* TO legacy WITH GRANT OPTION";
-    run(&mut admin(&cluster, 0).await, setup).await;
+    admin(&cluster, 0).await.run(setup).await;
     let mut desired = User {
         grants: vec![grant("shop", None, &["SELECT"])],
         ..user("new")
@@ -244,7 +244,9 @@ async fn changes_a_foreign_account_only_after_adoption() {
     let mut session = login(primary, "legacy", "old").await.unwrap();
 
     // A manual password is replaced, and the retained one stays.
-    run(&mut session, "ALTER USER USER() IDENTIFIED BY 'manual'").await;
+    session
+        .run("ALTER USER USER() IDENTIFIED BY 'manual'")
+        .await;
     (desired.adopt, desired.published_password) = (false, Some(desired.password.clone()));
     assert_eq!(resource.send(ensure(&desired)).await, applied(true));
     assert_eq!(
@@ -256,7 +258,9 @@ async fn changes_a_foreign_account_only_after_adoption() {
     }
 
     // After a promotion or a restore, the former owner's clients can use the primary password.
-    run(&mut session, "ALTER USER USER() IDENTIFIED BY 'former'").await;
+    session
+        .run("ALTER USER USER() IDENTIFIED BY 'former'")
+        .await;
     let restored = resource.with_owner("uid-2");
     assert_eq!(restored.send(ensure(&desired)).await, applied(true));
     for password in ["former", "new"] {
@@ -384,7 +388,7 @@ async fn unusual_settings_cause_no_repeated_writes() {
     assert_eq!(again, applied(false));
     let session = login(&cluster.instances[0], &name, &desired.password.0).await;
     let create = format!("CREATE TABLE {}.t (id INT)", quote::identifier(&name));
-    session.unwrap().query_drop(create).await.unwrap();
+    session.unwrap().run_verbatim(create).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -398,7 +402,7 @@ async fn an_account_deleted_from_mysql_user_is_recreated_as_declared() {
     assert_eq!(resource.send(ensure(&desired)).await, applied(false));
     let declared = grants(&cluster, 0, "web").await;
     let mut session = admin(&cluster, 0).await;
-    run(&mut session, "CREATE ROLE reader").await;
+    session.run("CREATE ROLE reader").await;
     for (published, last_statement) in [
         (None, "FLUSH PRIVILEGES"),
         (None, "DO 1"),
@@ -410,10 +414,10 @@ async fn an_account_deleted_from_mysql_user_is_recreated_as_declared() {
     ] {
         let delete = "GRANT reader TO web; GRANT SHOW_ROUTINE ON *.* TO web; \
                       DELETE FROM mysql.user WHERE user='web'";
-        run(&mut session, &format!("{delete}; {last_statement}")).await;
+        session.run(format!("{delete}; {last_statement}")).await;
         desired.published_password = published;
         assert_eq!(resource.send(ensure(&desired)).await, applied(false));
-        run(&mut session, "FLUSH PRIVILEGES").await;
+        session.run("FLUSH PRIVILEGES").await;
         wait_for_replica(&cluster, 1, 0).await;
         for instance in [0, 1] {
             assert_eq!(grants(&cluster, instance, "web").await, declared);
@@ -447,7 +451,7 @@ async fn adopted_application_account_stays_with_its_resource() {
     login(instance, "app", "declared").await.unwrap();
 
     let release = r#"ALTER USER app ATTRIBUTE '{"katazuke_user": null}'"#;
-    run(&mut admin(&cluster, 0).await, release).await;
+    admin(&cluster, 0).await.run(release).await;
     std::fs::write(instance.path("app/user"), "app").unwrap();
     cluster.execute(0, Command::EnsureApp).await;
     instance.client().await.unwrap();
