@@ -39,7 +39,7 @@ const BANS: &[(&str, &str)] = &[
     ("compare", "copy"),
     ("verify", "session"),
     ("katazuke", "testbed xtask"),
-    ("drills xtask", "fake-agent"),
+    ("drills xtask", "sim"),
 ];
 
 /// The direct dependencies of each package.

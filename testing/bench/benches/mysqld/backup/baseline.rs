@@ -8,10 +8,7 @@ use std::{
 };
 
 use crate::mysqld::process::Running;
-use crate::tier::{
-    backup::{Backups, wait_until},
-    wrappers::client_program,
-};
+use crate::tier::{backup::Backups, wait::wait_until, wrappers::client_program};
 
 pub(crate) struct BaselineServer {
     _process: Running,

@@ -18,8 +18,6 @@ use tokio::{
 };
 use wire::backup::{ArchiverStatus, BackupSummary, RESTORE_FILE, RestoreSummary};
 
-#[allow(unused_imports, reason = "only a benchmark uses this path")]
-pub use super::wait::wait_until;
 use super::{
     CLUSTER_UID, Cluster, WAIT_TIMEOUT,
     instance::Instance,
