@@ -6,10 +6,10 @@ use std::process::Command;
 
 use e2e::SIMULATED_ALERTS;
 use manifests::monitoring::meta_label;
-use testbed::host::{Progress, project_root, run};
+use testbed::host::{Progress, alerts, project_root, run};
 use testbed::prometheus::{
     DASHBOARD, DashboardQuery, FakeExporter, Prometheus, PrometheusError, RULES, ScrapeTarget,
-    accelerate_rules, alerts, ensure_binaries, queries,
+    accelerate_rules, ensure_binaries, queries,
 };
 
 const OPERATOR: &str = include_str!("exposition/operator.txt");

@@ -285,7 +285,7 @@ fn faults(of: GameDayRunStatus) -> Vec<FaultRecord> {
 fn allow_replication_filters() -> [SourceEdit; 2] {
     [
         (
-            "crates/mycnf/src/rules/managed.rs",
+            "crates/syntax/src/mycnf/rules/managed.rs",
             "setting(\"replicate_*\", CONSISTENCY),",
             "",
         ),
