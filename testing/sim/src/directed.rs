@@ -26,8 +26,10 @@ const TIMEOUT_MS: u64 = 200_000;
 const CHECK_INTERVAL_MS: u64 = 100;
 /// The operator notices any fault within this time.
 const NOTICE_SECONDS: u64 = 2;
-/// An agent's reasons to refuse a `Follow`, `Promote` or `Open` that core should not have sent.
-const UNSAFE_COMMAND_REFUSALS: [&str; 3] = ["GTIDs not covered", "not applied yet", "different k"];
+/// An agent's reason to refuse a `Follow` that core should not have sent.
+const UNSAFE_FOLLOW: &str = "GTIDs not covered";
+/// The same for a `Promote` and an `Open`.
+const PREMATURE_COMMANDS: [&str; 2] = ["not applied yet", "different k"];
 
 /// A simulated cluster in which only the caller's faults and writes happen.
 pub struct DirectedCluster {
@@ -144,8 +146,8 @@ impl DirectedCluster {
                     .process_of(*ordinal)
                     .and_then(|id| world.process(id)?.server());
                 let is_replicating = server.is_some_and(|it| it.connection.is_some());
-                let is_unsafe = UNSAFE_COMMAND_REFUSALS.iter().any(|it| why.contains(it));
-                self.require(!is_unsafe || is_replicating, why);
+                self.require(is_replicating || !why.contains(UNSAFE_FOLLOW), why);
+                self.require(!PREMATURE_COMMANDS.iter().any(|it| why.contains(it)), why);
             }
             Some(_) | None => {}
         }

@@ -1,5 +1,6 @@
 //! Checks that a cluster converges after chosen faults and requests, and loses no acknowledged write.
 
+use katazuke_core::record::TransitionType;
 use katazuke_core::{Ordinal, judge};
 use sim::DirectedCluster;
 
@@ -99,7 +100,11 @@ fn terminating_primary_switches_over_and_rejoins() {
     let old = world.primary();
     world.write(5);
     world.delete_pod(old);
-    world.run_until(|world| world.primary() != old && world.accepts_writes());
+    world.run_until(|world| {
+        let kind = world.observed().record.transition.map(|it| it.kind);
+        assert_ne!(kind, Some(TransitionType::Failover));
+        world.primary() != old && world.accepts_writes()
+    });
     world.run_until_healthy();
 }
 
