@@ -3,7 +3,7 @@
 use clap::ValueEnum;
 
 use super::step::Action::{Cargo, CargoTest, Go, OnOldestKubernetes, Xtask};
-use super::step::{Action, Fixture, Part, Step, Tests};
+use super::step::{Action, BUILD_TIMEOUT_MINUTES, Fixture, Part, Step, Tests};
 use super::tier::{Machine, Scope, Tier};
 
 type Filters = &'static [&'static str];
@@ -134,8 +134,11 @@ pub(super) fn with_build(mut steps: Vec<(Tier, Step)>) -> Vec<(Tier, Step)> {
     steps
 }
 
-pub(super) const BUILD_PROGRAMS: Step =
-    step("build programs", 40, Cargo("build --workspace --bins"));
+pub(super) const BUILD_PROGRAMS: Step = step(
+    "build programs",
+    BUILD_TIMEOUT_MINUTES,
+    Cargo("build --workspace --bins"),
+);
 const CLIPPY: &str = "clippy --workspace --all-targets -- -D warnings";
 /// `--all-targets` omits targets with `test = false` and overrides `--test`, so they need a
 /// separate run.

@@ -80,6 +80,7 @@ pub(super) enum Fixture {
     ClusterWithDefaultTimers,
 }
 
+pub(super) const BUILD_TIMEOUT_MINUTES: u64 = 40;
 const CLUSTER_TIMEOUT_MINUTES: u64 = 20;
 const PROFILE_VARIABLE: &str = "KATAZUKE_PROFILE";
 
@@ -155,6 +156,9 @@ impl Tests {
             Fixture::Mysqld => run_with_timeout(with_mysqld(&mut command, mysql)?, minutes),
             Fixture::CondaMysqld => {
                 let root = conda_mysql(mysql, &Progress::stderr())?;
+                // The test would otherwise compile the program within its own time limit.
+                let mut build = cargo("build --workspace --bin katazuke");
+                run_with_timeout(&mut build, BUILD_TIMEOUT_MINUTES)?;
                 run_with_timeout(command.env("KATAZUKE_MYSQL_ROOT", root), minutes)
             }
             Fixture::BothSeries => {
