@@ -6,7 +6,7 @@
     unreachable_pub,
     clippy::unwrap_used,
     clippy::panic,
-    reason = "each test is a crate that uses its part of the tier; a failed step ends the test"
+    reason = "the tests and the benchmarks each use a part of the tier; a failed step ends the test"
 )]
 
 pub mod accounts;
