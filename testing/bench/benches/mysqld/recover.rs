@@ -26,6 +26,8 @@ pub(crate) fn start() -> Outcome {
 }
 
 async fn measure() {
+    // The first call builds the client, which must not count towards a timed recovery.
+    crate::tier::katazuke();
     let cluster = Cluster::start_writable_with(1, &SETTINGS).await;
     let primary = AdminClient::new(&cluster.instances[0]);
     let mut client = primary.instance.admin_client().await.unwrap();
