@@ -110,14 +110,17 @@ async fn runs_as_unprivileged_user_without_passwd_entry() {
 /// Manual hardening of the account is preserved. It must not cause repeated account updates, each
 /// of which blocks logins.
 #[tokio::test(flavor = "multi_thread")]
-async fn accepts_tls_only_account_and_updates_locked_account_once() {
+async fn accepts_tls_only_account_and_updates_a_denied_account_once() {
     let cluster = Cluster::start_writable(1).await;
     let mut hand = cluster.admin(0).await;
     hand.run("ALTER USER 'app'@'%' REQUIRE SSL").await;
     let executed = cluster.query_server(0).await.executed;
     cluster.execute(0, Command::EnsureApp).await;
     assert_eq!(cluster.query_server(0).await.executed, executed);
-    hand.run("ALTER USER 'app'@'%' ACCOUNT LOCK").await;
+    // MySQL prefers this row without privileges to any grant for the host %.
+    hand.run("INSERT INTO mysql.db (host, db, user) VALUES ('127.0.0.1', 'shop', 'app')")
+        .await;
+    hand.run("FLUSH PRIVILEGES").await;
     let refused = async || match cluster.send(0, Command::EnsureApp).await.outcome {
         wire::CommandOutcome::Failed { message } => message,
         other @ (wire::CommandOutcome::Done
@@ -128,7 +131,7 @@ async fn accepts_tls_only_account_and_updates_locked_account_once() {
     };
     let why = refused().await;
     assert!(
-        why.contains("as app although") && why.contains("locked"),
+        why.contains("as app although") && why.contains("cannot use the database"),
         "{why}"
     );
     let executed = cluster.query_server(0).await.executed;
