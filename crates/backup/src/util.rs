@@ -6,7 +6,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use sha2::{Digest, Sha256};
+use ring::digest::{SHA256, digest};
 use syntax::quote;
 
 /// Cuts `text` to at most `bytes_max`. Control characters become spaces, so that the JSON form is
@@ -24,7 +24,11 @@ pub(crate) fn qualified_name(schema: &str, name: &str) -> String {
 }
 
 pub(crate) fn sha256(content: &[u8]) -> String {
-    format!("{:x}", Sha256::digest(content))
+    // Unlike `sha2`, `ring` has assembly for arm64 and for x86 without SHA instructions.
+    let hash = digest(&SHA256, content);
+    hash.as_ref()
+        .iter()
+        .fold(String::new(), |hex, byte| format!("{hex}{byte:02x}"))
 }
 
 /// Runs file and compression work off the async threads.
