@@ -31,8 +31,11 @@ const WORKERS_MIN: u64 = 4;
 /// A change of primary stops or starts each worker, and writes its row in `slave_worker_info`.
 const WORKERS_MAX: u64 = 32;
 const BYTES_PER_WORKER: u64 = 16 * MIB;
-/// What an idle worker uses, because it fills its queue of 16,384 entries when it starts.
-const WORKER_QUEUE_BYTES: u64 = 9 * MIB;
+/// With fewer workers, 64 writing sessions leave a backlog that prolongs a failover by seconds.
+const WORKERS_FROM_1_GIB: u64 = 16;
+/// An idle worker uses 9 MiB, because it fills its queue of 16,384 entries when it starts. The
+/// buffer pool gives up half of that. A primary, which has the most sessions, runs no workers.
+const POOL_BYTES_PER_WORKER: u64 = 9 * MIB / 2;
 /// MySQL's default for `innodb_online_alter_log_max_size`.
 const ALTER_LOG_BYTES_MIN: u64 = 128 * MIB;
 const SESSION_BUFFERS: [&str; 5] = [
@@ -105,9 +108,8 @@ fn sizes(
         return sizes;
     }
     if let Some(memory) = memory.filter(|_| !sets_any(&["innodb_buffer_pool_size"])) {
-        // The added workers take their memory from the pool, so that the sessions keep theirs.
         let added = applier_workers(memory, file).map_or(0, |it| it - WORKERS_MIN);
-        let budget = buffer_pool_budget(memory).saturating_sub(added * WORKER_QUEUE_BYTES);
+        let budget = buffer_pool_budget(memory).saturating_sub(added * POOL_BYTES_PER_WORKER);
         // InnoDB would round the pool up to a whole number of chunks per instance.
         let configured = |name| file.get(name).and_then(wire::variables::parse_size);
         let instances = configured("innodb_buffer_pool_instances")
@@ -161,7 +163,10 @@ fn applier_workers(memory: u64, file: &OptionFile) -> Option<u64> {
     // A pool that cannot shrink leaves the workers only a small part of the sessions' memory.
     let is_fixed = is_set("innodb_buffer_pool_size") || file.is_enabled("innodb_dedicated_server");
     let share = spare_memory(memory, file) / if is_fixed { 2 } else { 1 };
-    let workers = share / BYTES_PER_WORKER / WORKERS_MIN * WORKERS_MIN;
+    let mut workers = share / BYTES_PER_WORKER / WORKERS_MIN * WORKERS_MIN;
+    if memory >= GIB && !is_fixed {
+        workers = workers.max(WORKERS_FROM_1_GIB);
+    }
     let is_chosen = is_set("replica_parallel_workers") || is_set("slave_parallel_workers");
     (workers > WORKERS_MIN && !is_chosen).then_some(workers.min(WORKERS_MAX))
 }
@@ -221,7 +226,7 @@ mod tests {
             values(Some(4 * GIB), GIB, ""),
             [256 * MIB, 2048 * MIB, 2, GIB]
         );
-        for (my_cnf, pool) in [("", 768 * MIB), ("replica_parallel_workers=4", GIB)] {
+        for (my_cnf, pool) in [("", 896 * MIB), ("replica_parallel_workers=4", GIB)] {
             assert_eq!(
                 values(Some(2 * GIB), 4 * GIB, my_cnf)[1..],
                 [pool, 1, 1536 * MIB]
@@ -259,7 +264,7 @@ mod tests {
     fn applier_workers_follow_the_spare_memory() {
         for (memory, my_cnf, expected) in [
             (768 * MIB, "", None),
-            (GIB, "", Some(8)),
+            (GIB, "", Some(16)),
             (2 * GIB, "", Some(32)),
             (512 * GIB, "", Some(32)),
             (2 * GIB, "innodb_buffer_pool_size=1G", Some(16)),
@@ -268,6 +273,15 @@ mod tests {
         ] {
             let workers = applier_workers(memory, &OptionFile::parse(my_cnf));
             assert_eq!(workers, expected, "{memory}, {my_cnf}");
+        }
+    }
+
+    #[test]
+    fn no_size_has_fewer_workers_than_in_earlier_releases() {
+        for memory in (512..=8192).step_by(16).map(|it| it * MIB) {
+            let earlier = ((memory - BASE_MEMORY_BYTES) / (192 * MIB) * 4).clamp(4, 32);
+            let workers = applier_workers(memory, &OptionFile::parse("")).unwrap_or(WORKERS_MIN);
+            assert!(workers >= earlier, "{workers} workers with {memory} bytes");
         }
     }
 

@@ -1,5 +1,5 @@
-//! Warns about a memory limit that is too low for mysqld and its buffers. It is not rejected, because
-//! mysqld runs until they fill up.
+//! Warns about a missing memory size, and about a limit that is too low for mysqld and its buffers.
+//! Neither is rejected, because mysqld runs until the load grows.
 
 use crate::quantity;
 use api::{ClusterWarning, ContainerResources};
@@ -21,7 +21,17 @@ pub(super) fn warning(
     settings: &BTreeMap<String, String>,
     resources: &ContainerResources,
 ) -> Option<ClusterWarning> {
-    let limit = resources.limits.get("memory")?;
+    let Some(limit) = resources.limits.get("memory") else {
+        return (!resources.requests.contains_key("memory")).then(|| {
+            ClusterWarning::new(
+                "MemoryNotSet",
+                "spec.resources names no memory, so mysqld is not sized for this cluster. By default \
+                 it has a 128M buffer pool and four applier workers, with which replicas lag under \
+                 load and failovers take longer. Set spec.resources.limits.memory, for example to \
+                 2Gi. That restarts the instances.".to_owned(),
+            )
+        });
+    };
     let limit_bytes = quantity::to_nano_units(limit)? / 1_000_000_000;
     let mut buffers: BTreeMap<String, i128> = settings
         .iter()

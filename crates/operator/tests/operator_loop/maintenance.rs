@@ -252,7 +252,7 @@ async fn correction_replaces_only_the_pod_that_cannot_start() {
 #[tokio::test(start_paused = true)]
 async fn pod_that_cannot_start_gets_the_pending_template_with_what_it_needs() {
     for (resources, limit, settings) in [
-        (json!({}), Value::Null, 0),
+        (json!({"requests": {"memory": "1Gi"}}), Value::Null, 0),
         (memory("2Gi"), json!("2Gi"), 1),
     ] {
         let (env, _process) = start_without_environment().await;

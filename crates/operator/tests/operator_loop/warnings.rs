@@ -6,6 +6,7 @@ use wire::{AgentRepair, AgentWarning};
 use crate::clusters::{SETTLE_TIME, assert_idle, cluster_event_messages};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::TestEnv;
+use crate::settings::update_spec;
 
 /// A reason that the operator does not know.
 const REASON: &str = "FromNewerAgent";
@@ -96,4 +97,19 @@ async fn each_repair_is_one_event_across_restarts() {
         messages,
         [2, 5, 6].map(|id| format!("shop-0: Repair {id}."))
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cluster_without_a_memory_size_has_a_warning_until_it_gets_one() {
+    let env = TestEnv::new(7, &[("shop", 1)]);
+    let _process = OperatorProcess::start(&env, "operator-a", 0);
+    let spec = json!({"replicas": 1, "resources": {"requests": {"cpu": "1"}}});
+    env.create_cluster("shop", "uid-of-shop", &spec);
+    env.wait_for_healthy("shop").await;
+    assert_eq!(env.status("shop")["warnings"][0]["reason"], "MemoryNotSet");
+    update_spec(&env, &json!({"resources": {"limits": {"memory": "2Gi"}}}));
+    env.wait_for("the warning ends", |env| {
+        env.status("shop")["warnings"].is_null()
+    })
+    .await;
 }

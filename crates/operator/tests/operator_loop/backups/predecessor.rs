@@ -89,7 +89,7 @@ async fn unreachable_store_delays_the_start_and_a_selection_survives_crashes_and
     let job = wait_for(&env, "jobs", JOB).await;
     assert_eq!(
         arguments(&job),
-        "backup restore --cluster=db/shop/old --keep-events"
+        "backup restore --cluster=db/shop/old --keep-events --memory-bytes=1073741824"
     );
     assert_eq!(names(&env, "pods"), [""; 0]);
     let config = get(&env, "configmaps", "shop-config").unwrap();
@@ -264,7 +264,10 @@ async fn succeeded_restore_is_reported_until_it_leaves_the_spec() {
     });
     env.create_cluster("shop", "uid-of-shop", &spec);
     let job = wait_for(&env, "jobs", JOB).await;
-    assert_eq!(arguments(&job), "backup restore --cluster=db/shop/old");
+    assert_eq!(
+        arguments(&job),
+        "backup restore --cluster=db/shop/old --memory-bytes=1073741824"
+    );
     let warning = |env: &TestEnv| env.status("shop")["warnings"][0]["reason"].clone();
     assert_eq!(warning(&env), Value::Null);
     finish_restore(&env).await;

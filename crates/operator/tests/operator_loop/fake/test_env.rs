@@ -180,7 +180,9 @@ impl TestEnv {
     }
 
     pub(crate) fn create_cluster(&self, name: &str, uid: &str, spec: &Value) {
-        let mut full_spec = json!({"image": "mysql:9.7", "storage": {"size": "1Gi"}});
+        let mut full_spec = json!({
+            "image": "mysql:9.7", "storage": {"size": "1Gi"}, "resources": {"requests": {"memory": "1Gi"}},
+        });
         for (key, value) in spec.as_object().unwrap() {
             full_spec[key] = value.clone();
         }
