@@ -201,6 +201,9 @@ pub struct WriteStatistics {
     pub unknown: u64,
     /// Longest write downtime.
     pub unavailable_milliseconds: u64,
+    /// From the first failed or stalled write in a new session to the last. A run has the longest of its drills.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application_downtime_milliseconds: Option<u64>,
     /// Acknowledged writes found missing, once verified.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost: Option<u64>,

@@ -1,6 +1,10 @@
-//! Measures client-visible write downtime as the interval between successful probes.
+//! Measures downtime twice: the write gap between successful probes, and the longer period in which
+//! clients that open new sessions meet errors or delays.
 
-use super::history::{PROBE_CLIENT, WriteHistory};
+use super::history::{LOGIN_CLIENT, PROBE_CLIENT, WriteAttempt, WriteHistory};
+
+/// A login and write that take this long count as stalled.
+const STALLED_MICROS: u64 = 500_000;
 
 /// An interval without a successful probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,6 +50,34 @@ pub fn write_gap(
     overlapping.max_by_key(|gap| gap.until_micros - gap.from_micros)
 }
 
+/// Returns the milliseconds from the start of the first failed or stalled attempt of the login probe
+/// to the end of the last, among those that ended in the given wall-clock interval. `None` if the
+/// login probe did not run.
+pub fn application_downtime_ms(
+    history: &WriteHistory,
+    since_micros: u64,
+    until_micros: u64,
+) -> Option<u64> {
+    let ended_at = |attempt: &WriteAttempt| history.to_wall_micros(attempt.ended_micros);
+    let mut logins = history
+        .attempts
+        .iter()
+        .filter(|attempt| {
+            attempt.client == LOGIN_CLIENT
+                && (since_micros..=until_micros).contains(&ended_at(attempt))
+        })
+        .peekable();
+    logins.peek()?;
+    let disrupted = logins.filter(|attempt| {
+        !attempt.is_acknowledged()
+            || attempt.ended_micros >= attempt.started_micros + STALLED_MICROS
+    });
+    let period = disrupted
+        .map(|attempt| (attempt.started_micros, attempt.ended_micros))
+        .reduce(|(from, until), (started, ended)| (from.min(started), until.max(ended)));
+    Some(period.map_or(0, |(from, until)| until.saturating_sub(from) / 1000))
+}
+
 /// Returns the longest time without a successful probe in the whole history, in milliseconds. An
 /// ongoing outage counts too.
 pub fn longest_write_downtime_ms(history: &WriteHistory) -> Option<u64> {
@@ -64,7 +96,7 @@ pub fn longest_write_downtime_ms(history: &WriteHistory) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::{WriteAttempt, WriteOutcome};
+    use super::super::history::WriteOutcome;
     use super::*;
 
     fn probe_history(successes: &[u64]) -> WriteHistory {
@@ -124,6 +156,23 @@ mod tests {
         assert_eq!(
             write_gap(&history, 1020, 2000).map(|gap| gap.until_micros),
             Some(1090)
+        );
+    }
+
+    #[test]
+    fn application_downtime_spans_successes_between_failed_and_stalled_logins() {
+        let mut history = probe_history(&[1_000_000, 2_000_000, 3_000_000, 4_000_000, 5_000_000]);
+        assert_eq!(application_downtime_ms(&history, 0, u64::MAX), None);
+        for attempt in &mut history.attempts {
+            attempt.client = LOGIN_CLIENT;
+        }
+        assert_eq!(application_downtime_ms(&history, 0, u64::MAX), Some(0));
+        history.attempts[1].answer = WriteOutcome::Failed { why: String::new() };
+        history.attempts[3].started_micros = 3_500_000;
+        assert_eq!(application_downtime_ms(&history, 0, u64::MAX), Some(2_000));
+        assert_eq!(
+            application_downtime_ms(&history, 2_500_000, u64::MAX),
+            Some(500)
         );
     }
 

@@ -8,6 +8,8 @@ use super::tables::TableLocation;
 
 /// The client number of the probe that measures write availability.
 pub const PROBE_CLIENT: u32 = 0;
+/// The client number of the writes that each log in first, as applications without a pool do.
+pub const LOGIN_CLIENT: u32 = u32::MAX;
 
 /// The outcome of a write, as seen by the client.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

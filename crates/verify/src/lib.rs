@@ -34,10 +34,13 @@ pub use connect::{
 };
 pub use final_read::read_all_servers;
 pub use forks::{LogFork, find_forks};
-pub use gap::{DowntimeInterval, longest_write_downtime_ms, successful_probe_times, write_gap};
+pub use gap::{
+    DowntimeInterval, application_downtime_ms, longest_write_downtime_ms, successful_probe_times,
+    write_gap,
+};
 pub use history::{
-    AppendPosition, HistoryLine, InvalidHistoryError, PROBE_CLIENT, WriteAttempt, WriteHistory,
-    WriteOutcome,
+    AppendPosition, HistoryLine, InvalidHistoryError, LOGIN_CLIENT, PROBE_CLIENT, WriteAttempt,
+    WriteHistory, WriteOutcome,
 };
 pub use options::{OptionsError, ReportFormat, VerifyOptions};
 pub use read::{AppendLogEntry, TableSnapshot, connect_and_read_tables};

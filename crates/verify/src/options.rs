@@ -66,6 +66,9 @@ pub struct VerifyOptions {
     /// Recheck an earlier run that used --history and --keep, without new writes.
     #[arg(long, value_name = "HISTORY", conflicts_with_all = ["history", "schema", "seconds"])]
     pub check: Option<PathBuf>,
+    /// Also write in a new session at every probe, for the demo's measurement of downtime.
+    #[arg(long, hide = true)]
+    pub logins: bool,
     /// Output format of the report.
     #[arg(long, short, value_enum, default_value_t = ReportFormat::Text)]
     pub output: ReportFormat,

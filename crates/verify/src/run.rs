@@ -148,6 +148,7 @@ async fn record_workload(
         pause: watch::channel(Duration::from_secs(1) * options.clients / options.rate).1,
         probe_interval: PROBE_INTERVAL,
         max_concurrent_probes: MAX_CONCURRENT_PROBES,
+        login_interval: options.logins.then_some(PROBE_INTERVAL),
         // A timestamp avoids reusing the IDs of an earlier run.
         first_id: wall_micros(),
         track_gtids: true,

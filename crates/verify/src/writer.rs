@@ -1,7 +1,8 @@
 //! The write clients and the availability probe. Every write has a unique ID.
 //!
 //! The probe is open-loop: each tick starts an attempt, on a new connection if all others are
-//! blocked. A hung connection therefore cannot hide the end of an outage.
+//! blocked. A hung connection therefore cannot hide the end of an outage. The login probe opens a
+//! session for every write, and so also sees a Service that still leads to the old primary.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,10 +14,11 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::timeout;
 
 use super::connect::{MysqlEndpoint, MysqlSession, classify_write_error};
-use super::history::{AppendPosition, PROBE_CLIENT, WriteAttempt, WriteOutcome};
+use super::history::{AppendPosition, LOGIN_CLIENT, PROBE_CLIENT, WriteAttempt, WriteOutcome};
 use super::tables::WorkloadTables;
 
 const RECONNECT_INTERVAL: Duration = Duration::from_millis(20);
+const LOGINS_IN_FLIGHT_MAX: usize = 10;
 
 #[derive(Debug, Clone)]
 pub struct WorkloadConfig {
@@ -28,6 +30,8 @@ pub struct WorkloadConfig {
     pub pause: watch::Receiver<Duration>,
     pub probe_interval: Duration,
     pub max_concurrent_probes: usize,
+    /// The interval of the login probe, if it runs.
+    pub login_interval: Option<Duration>,
     pub first_id: u64,
     /// Whether to query the GTID of each acknowledged write.
     pub track_gtids: bool,
@@ -73,7 +77,19 @@ pub async fn run_write_workload(
     for client in 1..=shared.config.clients {
         clients.spawn(run_client(Arc::clone(&shared), client, stopped.clone()));
     }
-    clients.spawn(run_probes(shared, stopped));
+    let config = &shared.config;
+    let probe = (
+        PROBE_CLIENT,
+        config.probe_interval,
+        config.max_concurrent_probes,
+    );
+    let logins = config
+        .login_interval
+        .map(|it| (LOGIN_CLIENT, it, LOGINS_IN_FLIGHT_MAX));
+    for (client, interval, in_flight_max) in logins.into_iter().chain([probe]) {
+        let (shared, stopped) = (Arc::clone(&shared), stopped.clone());
+        clients.spawn(run_probes(shared, client, interval, in_flight_max, stopped));
+    }
     clients.join_all().await;
 }
 
@@ -97,9 +113,15 @@ async fn run_client(shared: Arc<WorkloadState>, client: u32, stopped: watch::Rec
     }
 }
 
-async fn run_probes(shared: Arc<WorkloadState>, stopped: watch::Receiver<bool>) {
-    let permits = Arc::new(Semaphore::new(shared.config.max_concurrent_probes));
-    let mut ticks = tokio::time::interval(shared.config.probe_interval);
+async fn run_probes(
+    shared: Arc<WorkloadState>,
+    client: u32,
+    interval: Duration,
+    in_flight_max: usize,
+    stopped: watch::Receiver<bool>,
+) {
+    let permits = Arc::new(Semaphore::new(in_flight_max));
+    let mut ticks = tokio::time::interval(interval);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
     let mut probes = tokio::task::JoinSet::new();
     while !*stopped.borrow() {
@@ -108,7 +130,11 @@ async fn run_probes(shared: Arc<WorkloadState>, stopped: watch::Receiver<bool>) 
         if let Ok(permit) = Arc::clone(&permits).try_acquire_owned() {
             let shared = Arc::clone(&shared);
             probes.spawn(async move {
-                shared.probe().await;
+                if client == LOGIN_CLIENT {
+                    shared.log_in_and_write().await;
+                } else {
+                    shared.probe().await;
+                }
                 drop(permit);
             });
         }
@@ -143,6 +169,15 @@ impl WorkloadState {
                 };
                 self.record_failure(pending, why);
             }
+        }
+    }
+
+    /// Writes once in a session of its own. The attempt includes the login.
+    async fn log_in_and_write(&self) {
+        let pending = self.begin_write(LOGIN_CLIENT);
+        match self.connect().await {
+            Ok(session) => drop(self.insert(pending, session).await),
+            Err(why) => self.record_failure(pending, why),
         }
     }
 

@@ -156,6 +156,7 @@ async fn recreates_and_drops_tables() {
             pause: watch::channel(Duration::ZERO).1,
             probe_interval: Duration::from_millis(50),
             max_concurrent_probes: 5,
+            login_interval: None,
             first_id: 1,
             track_gtids: false,
         };

@@ -12,9 +12,10 @@ use clap::{Parser, Subcommand, ValueEnum};
 use testbed::host::{format_error_chain, project_root};
 
 use kubernetes::faults::{self, BenchScenario};
-use kubernetes::fleet;
 use kubernetes::in_use::{self, writers};
+use kubernetes::{downtime, fleet};
 use mysqld::{backup, compare, fetch, idle, migrate, proxy, recover, rejoin, search, tenants};
+use program::Program;
 
 type Outcome = Result<(), Box<dyn std::error::Error>>;
 
@@ -26,6 +27,8 @@ struct Arguments {
     /// measured, followed by `in-use`.
     #[arg(long = "only", value_enum)]
     parts: Vec<BenchScenario>,
+    #[command(flatten)]
+    program: Program,
     #[command(subcommand)]
     benchmark: Option<Benchmark>,
 }
@@ -35,6 +38,8 @@ enum Benchmark {
     /// Compare backup, restore and replay with CLONE, mysqldump and mysqlbinlog. Needs no
     /// Kubernetes.
     Backup(backup::Options),
+    /// Compare two builds by write gap and application downtime, in turns.
+    Downtime(downtime::Options),
     /// Measure one operator with many simulated clusters and one real cluster.
     Fleet(fleet::Options),
     /// Measure the CPU time of idle agents and their mysqld, and start-up. Needs no Kubernetes.
@@ -76,12 +81,19 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(Arguments { parts, benchmark }: &Arguments) -> Outcome {
+fn run(
+    Arguments {
+        parts,
+        program,
+        benchmark,
+    }: &Arguments,
+) -> Outcome {
     // Cargo starts a benchmark in the directory of its package.
     std::env::set_current_dir(project_root())?;
     match benchmark {
         Some(Benchmark::Backup(options)) => backup::start(options)?,
         Some(Benchmark::Compare(options)) => compare::start(options)?,
+        Some(Benchmark::Downtime(options)) => downtime::measure(options)?,
         Some(Benchmark::Fetch(options)) => fetch::start(options)?,
         Some(Benchmark::Fleet(options)) => fleet::measure(options)?,
         Some(Benchmark::Idle(options)) => idle::start(options)?,
@@ -94,10 +106,10 @@ fn run(Arguments { parts, benchmark }: &Arguments) -> Outcome {
         Some(Benchmark::Tenants(options)) => tenants::start(options)?,
         Some(Benchmark::Writers(options)) => writers::measure(options)?,
         None if parts.is_empty() => {
-            faults::measure(BenchScenario::value_variants())?;
-            in_use::measure(&in_use::Options::DEFAULT)?;
+            faults::measure(BenchScenario::value_variants(), program)?;
+            in_use::measure(&in_use::Options::new(program.clone()))?;
         }
-        None => faults::measure(parts)?,
+        None => faults::measure(parts, program)?,
     }
     Ok(())
 }

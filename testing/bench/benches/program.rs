@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use testbed::host::project_root;
 use testbed::image::{BuildProfile, ImageError, binary_dir, build_katazuke};
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 pub(crate) struct Program {
     /// Use this katazuke binary instead of building a release.
     #[arg(long)]

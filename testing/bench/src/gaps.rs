@@ -11,6 +11,8 @@ pub struct FaultTimings {
     pub title: String,
     /// Write gaps in milliseconds.
     pub gaps: Vec<u64>,
+    /// The application's downtimes in milliseconds.
+    pub downtimes: Vec<u64>,
     /// The write gaps through the proxy, for switchovers.
     pub proxy_gaps: Vec<u64>,
     /// Seconds to Healthy, where it can be.
@@ -28,6 +30,7 @@ pub fn table(rows: &[FaultTimings]) -> Table {
         "(min – max)",
         "floor",
         "ratio",
+        "application downtime",
         "through the proxy",
         "(min – max)",
         "ratio",
@@ -45,6 +48,7 @@ pub fn table(rows: &[FaultTimings]) -> Table {
             direct_range,
             format_gap(floor),
             direct_ratio,
+            format_gap(median(&row.downtimes)),
             proxy,
             proxy_range,
             proxy_ratio,
@@ -84,6 +88,7 @@ mod tests {
         let rows = [FaultTimings {
             title: "x".into(),
             gaps: vec![900, 100, 300],
+            downtimes: vec![950, 120, 340],
             proxy_gaps: vec![240, 250, 230],
             healthy: vec![3.0, 1.0, 2.0],
             floor: vec![200, 500, 100],
@@ -94,6 +99,7 @@ mod tests {
             "{text}"
         );
         assert!(text.contains("2.0 s") && text.contains("1.50×"), "{text}");
+        assert!(text.contains("340 ms"), "{text}");
         assert!(text.contains("240 ms") && text.contains("1.20×"), "{text}");
     }
 }

@@ -48,7 +48,7 @@ use testbed::host::project_root;
 use testbed::image::{MysqlImage, Release};
 use testbed::profile::Profile;
 use testbed::terminal::Terminal;
-use testbed::workload::{RunArguments, WriteHistory, Writer};
+use testbed::workload::{Probes, RunArguments, WriteHistory, Writer};
 
 /// The timeout for a new cluster to become Healthy while others are running.
 const HEALTHY_SECONDS_MAX: u64 = 240;
@@ -346,7 +346,7 @@ impl ClusterFixture {
             clients,
             pause_milliseconds,
             seconds_max: 900,
-            is_patient: false,
+            probes: Probes::Concurrent,
         };
         Writer::start(CLIENT_NAMESPACE, &arguments).unwrap()
     }

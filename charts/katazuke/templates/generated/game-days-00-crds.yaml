@@ -740,6 +740,11 @@ spec:
                           format: int64
                           minimum: 0.0
                           type: integer
+                        applicationDowntimeMilliseconds:
+                          description: From the first failed or stalled write in a new session to the last. A run has the longest of its drills.
+                          format: int64
+                          minimum: 0.0
+                          type: integer
                         attempted:
                           description: Attempted writes.
                           format: int64
@@ -969,6 +974,11 @@ spec:
                 properties:
                   acknowledged:
                     description: Writes that returned success.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  applicationDowntimeMilliseconds:
+                    description: From the first failed or stalled write in a new session to the last. A run has the longest of its drills.
                     format: int64
                     minimum: 0.0
                     type: integer

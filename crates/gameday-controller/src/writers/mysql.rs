@@ -79,6 +79,7 @@ impl WorkloadDatabase for MySqlDatabase {
             pause: watch::channel(WRITE_INTERVAL).1,
             probe_interval: PROBE_INTERVAL,
             max_concurrent_probes: MAX_CONCURRENT_PROBES,
+            login_interval: Some(PROBE_INTERVAL),
             // Time-based IDs do not collide with those of earlier runs.
             first_id: wall_micros(),
             track_gtids: true,

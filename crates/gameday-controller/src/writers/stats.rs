@@ -4,7 +4,9 @@ use api::{WriteSeries, WriteStatistics};
 use gameday::observed::WriteStats;
 use gameday::series::{self, CompletedWrite};
 use jiff::Timestamp;
-use verify::{PROBE_CLIENT, WriteAttempt, WriteHistory, WriteOutcome, primary_terms};
+use verify::{
+    PROBE_CLIENT, WriteAttempt, WriteHistory, WriteOutcome, application_downtime_ms, primary_terms,
+};
 
 /// A shorter gap reflects the probe interval and is not an outage.
 const OUTAGE_MICROS_MIN: u64 = 1_000_000;
@@ -24,6 +26,9 @@ pub(crate) fn compute_write_stats(
     since: Option<Timestamp>,
     now: Timestamp,
 ) -> WriteStats {
+    // Across a whole run, it would include the healthy time between the drills.
+    let downtime =
+        since.and_then(|at| application_downtime_ms(history, to_unix_micros(at), u64::MAX));
     let since = since.map(to_unix_micros).unwrap_or_default();
     let completed_at = |attempt: &WriteAttempt| history.to_wall_micros(attempt.ended_micros);
     // Attempts are ordered by completion time, so the scan can stop at the first older one.
@@ -61,6 +66,7 @@ pub(crate) fn compute_write_stats(
     successes.reverse();
     let (length, end) = longest_gap(&successes, to_unix_micros(now));
     writes.unavailable_milliseconds = length / 1000;
+    writes.application_downtime_milliseconds = downtime;
     WriteStats {
         last_acknowledged: last.and_then(from_unix_micros),
         writes,
@@ -139,6 +145,7 @@ mod tests {
             acknowledged,
             unknown,
             unavailable_milliseconds: unavailable,
+            application_downtime_milliseconds: None,
             lost: None,
         }
     }

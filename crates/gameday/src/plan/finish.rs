@@ -247,7 +247,12 @@ fn apply_verification_result(
         let finding = build_finding(observed, drill, describe(invariant));
         status.findings.push(finding);
     }
-    status.writes = Some(*writes);
+    let drills = status.drills.iter().filter_map(|drill| drill.writes);
+    let downtimes = drills.filter_map(|it| it.application_downtime_milliseconds);
+    status.writes = Some(api::WriteStatistics {
+        application_downtime_milliseconds: downtimes.max(),
+        ..*writes
+    });
     status.write_series.clone_from(series);
     status.invariants.clone_from(invariants);
 }

@@ -70,8 +70,8 @@ pub fn render_markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunSta
 }
 
 const DRILL_TABLE_HEADER: &str = "\n| Drill | Scenario | Targets | Verdict | Injected | Detected | Decided | Promoted | \
-     First write | Healthy | Write downtime | Acknowledged | Unknown \
-     |\n|---|---|---|---|---|---|---|---|---|---|---|---|---|\n";
+     First write | Healthy | Write downtime | Application downtime | Acknowledged | Unknown \
+     |\n|---|---|---|---|---|---|---|---|---|---|---|---|---|---|\n";
 
 /// Without this note, the table could suggest that two servers accepted writes at once.
 const TIMING_NOTE: &str = "\n`First write` is measured by the client. `Detected`, `Decided`, `Promoted` and `Healthy` \
@@ -100,10 +100,15 @@ fn render_drill_row(drill: &DrillRecord) -> String {
     ];
     let writes = match drill.writes {
         Some(writes) => format!(
-            "{} ms | {} | {}",
-            writes.unavailable_milliseconds, writes.acknowledged, writes.unknown
+            "{} ms | {} | {} | {}",
+            writes.unavailable_milliseconds,
+            writes
+                .application_downtime_milliseconds
+                .map_or("–".to_owned(), |it| format!("{it} ms")),
+            writes.acknowledged,
+            writes.unknown
         ),
-        None => "– | – | –".to_owned(),
+        None => "– | – | – | –".to_owned(),
     };
     let verdict = drill.verdict.map(|verdict| verdict.to_string());
     format!(
@@ -122,12 +127,17 @@ fn render_write_summary(writes: &WriteStatistics) -> String {
         acknowledged,
         unknown,
         unavailable_milliseconds,
+        application_downtime_milliseconds,
         lost,
     } = writes;
     let lost = lost.map_or("unknown".to_owned(), |lost| lost.to_string());
+    let application = application_downtime_milliseconds
+        .map(|it| format!(" Longest application downtime: {it} ms."))
+        .unwrap_or_default();
     format!(
         "\nWrites: {attempted} attempted, {acknowledged} acknowledged, {unknown} with unknown \
-         outcome. Lost writes: {lost}. Longest write downtime: {unavailable_milliseconds} ms.\n"
+         outcome. Lost writes: {lost}. Longest write downtime: {unavailable_milliseconds} ms.\
+         {application}\n"
     )
 }
 

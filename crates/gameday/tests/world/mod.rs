@@ -144,6 +144,7 @@ impl RunModel {
             last_acknowledged: Some(self.last_acknowledged),
             writes: WriteStatistics {
                 unavailable_milliseconds: unavailable,
+                application_downtime_milliseconds: Some(unavailable),
                 ..writes
             },
             available_again: self.longest_gap.1,

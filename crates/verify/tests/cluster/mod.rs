@@ -140,6 +140,7 @@ impl TestCluster {
                 .collect(),
             schema: "katazuke_verify".to_owned(),
             seconds: 600,
+            logins: false,
             rate: 200,
             clients: 4,
             patience_milliseconds: 1_000,

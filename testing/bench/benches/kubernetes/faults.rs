@@ -9,13 +9,14 @@ use drills::demo::{
     start_writer, stop_test_bed, verify_demo,
 };
 use testbed::harness::AgentPasswordWatcher;
-use testbed::image::{BuildProfile, MysqlImage};
+use testbed::image::MysqlImage;
 use testbed::terminal::Terminal;
 use testbed::workload::WriteHistory;
 
 use super::RUNS;
 use super::floor::{FloorAccount, FloorScript};
 use super::switchover::{self, Load, SwitchoverSeries};
+use crate::program::Program;
 
 /// The row of the busy switchovers that the operator postponed until sysbench had exited.
 const POSTPONED_TITLE: &str = "switchover, postponed until the load ended";
@@ -50,9 +51,9 @@ impl BenchScenario {
 }
 
 /// Runs the selected scenarios.
-pub(crate) fn measure(parts: &[BenchScenario]) -> Result<(), DemoError> {
+pub(crate) fn measure(parts: &[BenchScenario], program: &Program) -> Result<(), DemoError> {
     let mut terminal = Terminal::new();
-    let harness = start_test_bed(BuildProfile::Release, &mut terminal)?;
+    let harness = start_test_bed(MysqlImage::default(), || program.build(), &mut terminal)?;
     let passwords = AgentPasswordWatcher::start();
     let mut play = start_demo(&harness, MysqlImage::default(), &mut terminal)?;
     let name = play.name.clone();
@@ -202,6 +203,7 @@ fn group_by_fault(
                 rows.len() - 1
             });
         rows[at].gaps.push(step.gap_milliseconds);
+        rows[at].downtimes.extend(step.downtime_milliseconds);
         let mut series = switchovers.iter();
         let series = series.find(|series| series.period.contains(&step.since_micros));
         let proxy_gap = series.and_then(|series| step_gap(step, &series.proxy_history));

@@ -15,7 +15,7 @@ use testbed::harness::{MysqlClusterName, TestHarness, WaitOptions};
 use testbed::host::{HostError, project_root, run};
 use testbed::terminal::Terminal;
 use testbed::tools;
-use testbed::workload::{RunArguments, WorkloadTarget, WriteHistory, Writer, wall_micros};
+use testbed::workload::{Probes, RunArguments, WorkloadTarget, WriteHistory, Writer, wall_micros};
 
 use super::RUNS;
 
@@ -124,7 +124,7 @@ fn start_probe(target: &WorkloadTarget) -> Result<Writer, DemoError> {
         clients: 0,
         pause_milliseconds: 0,
         seconds_max: WRITER_SECONDS_MAX,
-        is_patient: true,
+        probes: Probes::Patient,
     };
     Ok(Writer::start(CLIENT_NAMESPACE, &arguments)?)
 }

@@ -133,7 +133,7 @@ impl Step<'_> {
         let detected =
             now.epoch > before.epoch || now.health_changed_micros != before.health_changed_micros;
         match self.fault {
-            Fault::KillMysqld => detected,
+            Fault::KillMysqld | Fault::KillContainer => detected,
             // The new Pod cannot become Ready while the old mysqld locks the volume.
             Fault::ForceDeletePod => before.primary.as_ref().is_some_and(|old| {
                 let uid = now.ready_pods.get(&old.pod);

@@ -59,6 +59,11 @@ fn content(report: &DemoReport, failure: Option<&DemoError>) -> HtmlReport {
         acknowledged: check.acknowledged as u64,
         unknown: check.unknown as u64,
         unavailable_milliseconds: gaps.max().unwrap_or_default(),
+        application_downtime_milliseconds: report
+            .steps
+            .iter()
+            .filter_map(|it| it.downtime_milliseconds)
+            .max(),
         lost: Some(check.lost.len() as u64),
     });
     let drills = report.steps.iter().map(|step| drill_result(report, step));
@@ -99,6 +104,7 @@ fn drill_result(report: &DemoReport, step: &StepMeasurement) -> DrillResult {
         outcome,
         faults: timestamp(step.since_micros).into_iter().collect(),
         downtime_milliseconds: Some(step.gap_milliseconds),
+        application_downtime_milliseconds: step.downtime_milliseconds,
         healthy_after_seconds: step.healthy_seconds,
         primary_before: Some(step.from.clone()),
         primary_after: Some(step.to.clone()),
@@ -121,6 +127,7 @@ mod tests {
             title: "kill",
             leader: None,
             gap_milliseconds: 900,
+            downtime_milliseconds: Some(950),
             healthy_seconds: Some(5.0),
             from: "shop-0".to_owned(),
             to: "shop-1".to_owned(),

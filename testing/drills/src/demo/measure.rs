@@ -4,11 +4,13 @@
 use std::time::{Duration, Instant};
 
 use super::completion::{Decision, Goal, Snapshot, Step, accepts_writes, writer_clock};
-use super::report::{DemoReport, StepMeasurement, seconds};
+use super::report::{DemoReport, StepMeasurement, format_seconds};
 use super::{DemoError, Fault, LeaderLocation, html};
 use testbed::harness::{Environment, HarnessError, MysqlClusterName, TestHarness, WaitOptions};
 use testbed::terminal::Terminal;
-use testbed::workload::{WriteHistory, primary_terms, wall_micros, write_gap};
+use testbed::workload::{
+    WriteHistory, application_downtime_ms, primary_terms, wall_micros, write_gap,
+};
 
 /// Long enough for a clone on a small, busy machine.
 const STEP_SECONDS_MAX: u64 = 420;
@@ -81,7 +83,10 @@ impl<'a, C: Environment> StepRunner<'a, C> {
             match fault {
                 Fault::CrashNode => self.goal = Goal::Available,
                 Fault::StartNode => self.goal = Goal::Healthy,
-                Fault::KillMysqld | Fault::ForceDeletePod | Fault::SwitchOver { .. } => {}
+                Fault::KillMysqld
+                | Fault::KillContainer
+                | Fault::ForceDeletePod
+                | Fault::SwitchOver { .. } => {}
             }
             let Some(end) = self.wait_until_complete(fault, &start, workload, terminal)? else {
                 terminal.log("  the operator refused the switchover");
@@ -98,6 +103,11 @@ impl<'a, C: Environment> StepRunner<'a, C> {
                 title: fault.title(),
                 leader,
                 gap_milliseconds: gap.milliseconds(),
+                downtime_milliseconds: application_downtime_ms(
+                    &end.history,
+                    since_micros,
+                    until_micros,
+                ),
                 healthy_seconds: (self.goal == Goal::Healthy).then_some(recovery.as_secs_f64()),
                 from: start.primary,
                 to: end.primary,
@@ -228,8 +238,9 @@ fn summary(step: &StepMeasurement) -> String {
         None => "Degraded until the node is back".to_owned(),
     };
     format!(
-        "  longest write gap {:.2} s; primary {} → {}; {health}",
-        seconds(step.gap_milliseconds),
+        "  longest write gap {}; application downtime {}; primary {} → {}; {health}",
+        format_seconds(Some(step.gap_milliseconds)),
+        format_seconds(step.downtime_milliseconds),
         step.from,
         step.to
     )

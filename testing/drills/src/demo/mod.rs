@@ -16,7 +16,7 @@ mod teardown;
 
 use std::path::PathBuf;
 
-pub use context::{ContextError, ContextOptions, demo_in_context};
+pub use context::{ContextError, ContextOptions, demo_in_context, operator_objects};
 pub use error::DemoError;
 pub use proxy::ProxyComparison;
 pub use report::{DemoReport, StepMeasurement};
@@ -29,9 +29,11 @@ use testbed::cluster::{CLIENT_NAMESPACE, Cluster, ExistingClusterPolicy, UpOptio
 use testbed::drivers::Driver;
 use testbed::harness::{MysqlClusterName, TestHarness};
 use testbed::host::{Needs, check_prerequisites, local_kube, project_root};
-use testbed::image::{BuildProfile, MysqlImage, build_katazuke, load_katazuke, unpack_images};
+use testbed::image::{
+    BuildProfile, ImageError, MysqlImage, binary_dir, build_katazuke, load_program, unpack_images,
+};
 use testbed::terminal::Terminal;
-use testbed::workload::{RunArguments, WriteHistory, Writer};
+use testbed::workload::{Probes, RunArguments, WriteHistory, Writer};
 
 /// The table that the writer fills.
 pub const TABLE: &str = "katazuke_writes";
@@ -69,7 +71,7 @@ pub fn demo(
 ) -> Result<DemoReport, DemoError> {
     mysql.check_available()?;
     let mut terminal = Terminal::new();
-    let harness = start_test_bed_with(BuildProfile::Debug, mysql, &mut terminal)?;
+    let harness = start_test_bed(mysql, build_debug, &mut terminal)?;
     Driver::Go.install(&terminal.progress())?;
     let nuisance = match operator {
         OperatorDisruption::Undisturbed => None,
@@ -118,27 +120,25 @@ pub fn verify_demo(
     teardown::check_logs(play, terminal)
 }
 
-/// Starts the local Kubernetes cluster and installs Katazuke.
-pub fn start_test_bed(
-    build: BuildProfile,
-    terminal: &mut Terminal,
-) -> Result<TestHarness, DemoError> {
-    start_test_bed_with(build, MysqlImage::default(), terminal)
+pub(crate) fn build_debug() -> Result<PathBuf, ImageError> {
+    build_katazuke(BuildProfile::Debug)?;
+    Ok(binary_dir(BuildProfile::Debug).join("katazuke"))
 }
 
-fn start_test_bed_with(
-    build: BuildProfile,
+/// Starts the local Kubernetes cluster and installs the katazuke binary that `build` returns.
+pub fn start_test_bed(
     mysql: MysqlImage,
+    build: impl FnOnce() -> Result<PathBuf, ImageError>,
     terminal: &mut Terminal,
 ) -> Result<TestHarness, DemoError> {
     terminal.log("checking prerequisites");
     check_prerequisites(Needs::LocalCluster)?;
     terminal.log("building katazuke (several minutes the first time)");
     let progress = terminal.progress();
-    std::thread::scope(|scope| {
+    let binary = std::thread::scope(|scope| {
         // Fills the cache while Cargo compiles. If this fails, `up` fails alike and reports it.
         scope.spawn(|| unpack_images(&local_kube(&progress)?, &[mysql], &progress));
-        build_katazuke(build)
+        build()
     })?;
     let cluster: Cluster = up(&UpOptions {
         nodes: 3,
@@ -146,7 +146,7 @@ fn start_test_bed_with(
         existing: ExistingClusterPolicy::Replace,
         progress,
     })?;
-    load_katazuke(&cluster, build)?;
+    load_program(&cluster, &binary)?;
     terminal.log("loaded the Katazuke image into every node");
     let harness = TestHarness::new(cluster)?;
     harness.install(terminal)?;
@@ -181,7 +181,7 @@ pub fn start_writer(
         // that falls behind is no candidate, and then the machine is measured, not Katazuke.
         pause_milliseconds: 40,
         seconds_max: WRITER_SECONDS_MAX,
-        is_patient: false,
+        probes: Probes::WithLogins,
     };
     Ok(Writer::start(CLIENT_NAMESPACE, &arguments)?)
 }

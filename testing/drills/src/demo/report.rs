@@ -16,6 +16,8 @@ pub struct StepMeasurement {
     pub leader: Option<LeaderLocation>,
     /// How long no write was acknowledged.
     pub gap_milliseconds: u64,
+    /// From the first failed or stalled write in a new session to the last.
+    pub downtime_milliseconds: Option<u64>,
     /// Until everything was as wanted; `None` if it could not be.
     pub healthy_seconds: Option<f64>,
     /// The primary before.
@@ -72,12 +74,13 @@ impl DemoReport {
         let mut table = Table::new(&[
             "step",
             "write gap",
+            "application downtime",
             "Healthy after",
             "lost writes",
             "primary",
         ]);
         let ready = format!("{:.1} s", self.ready_seconds);
-        table.row(["apply examples/shop.yaml", "–", &ready, "–", "–"]);
+        table.row(["apply examples/shop.yaml", "–", "–", &ready, "–", "–"]);
         for step in &self.steps {
             let title = match step.leader {
                 Some(LeaderLocation::OnCrashedNode) => {
@@ -88,7 +91,8 @@ impl DemoReport {
             let healthy = step.healthy_seconds;
             table.row([
                 title,
-                format!("{:.2} s", seconds(step.gap_milliseconds)),
+                format_seconds(Some(step.gap_milliseconds)),
+                format_seconds(step.downtime_milliseconds),
                 healthy.map_or("–".to_owned(), |seconds| format!("{seconds:.1} s")),
                 step.lost.to_string(),
                 format!("{} → {}", step.from, step.to),
@@ -118,6 +122,7 @@ impl DemoReport {
     }
 }
 
-pub(super) fn seconds(milliseconds: u64) -> f64 {
-    std::time::Duration::from_millis(milliseconds).as_secs_f64()
+pub(super) fn format_seconds(milliseconds: Option<u64>) -> String {
+    let time = milliseconds.map(std::time::Duration::from_millis);
+    time.map_or("–".to_owned(), |it| format!("{:.2} s", it.as_secs_f64()))
 }

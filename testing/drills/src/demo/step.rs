@@ -13,6 +13,8 @@ use testbed::workload::{WriteHistory, Writer};
 pub enum Fault {
     /// SIGKILL to the primary's mysqld.
     KillMysqld,
+    /// SIGKILL to its agent too, as in an OOM kill.
+    KillContainer,
     /// The primary's Pod deleted with grace 0.
     ForceDeletePod,
     /// The primary's node dies, with all that is on it.
@@ -31,6 +33,7 @@ impl Fault {
     pub fn title(&self) -> &'static str {
         match self {
             Self::KillMysqld => "kill -9 the primary's mysqld",
+            Self::KillContainer => "kill -9 the primary's container",
             Self::ForceDeletePod => "force-delete the primary's Pod",
             Self::CrashNode => "crash the primary's node",
             Self::SwitchOver { to: None } => "planned switchover",
@@ -93,6 +96,7 @@ impl<'a> DemoRun<'a> {
         self.steps.measure(fault, writer, terminal, |primary| {
             match fault {
                 Fault::KillMysqld => harness.kill_mysqld(&name.namespace, primary)?,
+                Fault::KillContainer => harness.kill_container(&name.namespace, primary)?,
                 Fault::ForceDeletePod => harness.force_delete(&name.namespace, primary)?,
                 Fault::CrashNode => {
                     let node = harness.node_of(&harness.get(&name.namespace, primary)?)?;

@@ -11,10 +11,10 @@ use super::oracle::DrillMeasurement;
 use super::run::{DrillRunner, RunSpec, run_and_verify};
 use super::tables::seconds;
 use super::undo::Undo;
-use crate::demo::start_test_bed;
+use crate::demo::{build_debug, start_test_bed};
 use testbed::cluster;
 use testbed::harness::AgentPasswordWatcher;
-use testbed::image::BuildProfile;
+use testbed::image::MysqlImage;
 use testbed::terminal::Terminal;
 use testbed::workload::{wall_micros, write_gap};
 
@@ -182,7 +182,7 @@ impl SeedResult {
 /// Runs one seed. After a failure, the cluster is left running for inspection.
 pub fn run_random(blows: u32, seed: u64) -> Result<SeedResult, DrillError> {
     let mut terminal = Terminal::new();
-    let harness = start_test_bed(BuildProfile::Debug, &mut terminal)?;
+    let harness = start_test_bed(MysqlImage::default(), build_debug, &mut terminal)?;
     let passwords = AgentPasswordWatcher::start();
     let mut hall = DrillRunner::new(&harness, &passwords);
     let round = run_seed(&mut hall, blows, seed, &mut terminal)?;

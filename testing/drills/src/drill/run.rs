@@ -14,16 +14,16 @@ use super::expected_signals::{self, ExpectedSignals};
 use super::oracle::{self, DrillMeasurement, DrillObservers};
 use super::recorder::SignalRecorder;
 use super::tables::seconds;
-use crate::demo::start_test_bed;
+use crate::demo::{build_debug, start_test_bed};
 use testbed::cluster::CLIENT_NAMESPACE;
 use testbed::harness::{
     AgentPasswordWatcher, HarnessError, LogScan, MysqlClusterName, StatusSnapshot, TestHarness,
     WaitOptions,
 };
 use testbed::host::project_root;
-use testbed::image::{BuildProfile, MYSQL};
+use testbed::image::{MYSQL, MysqlImage};
 use testbed::terminal::Terminal;
-use testbed::workload::{RunArguments, Writer};
+use testbed::workload::{Probes, RunArguments, Writer};
 
 /// Keeps commits in flight at the fault, which is what reveals a lost write.
 pub(super) const WRITER_PAUSE_MILLISECONDS: u64 = 10;
@@ -44,7 +44,7 @@ pub struct DrillReport {
 /// Brings a local Kubernetes up and runs these drills on it.
 pub fn run(drills: &[&Drill]) -> Result<Vec<DrillReport>, DrillError> {
     let mut terminal = Terminal::new();
-    let harness = start_test_bed(BuildProfile::Debug, &mut terminal)?;
+    let harness = start_test_bed(MysqlImage::default(), build_debug, &mut terminal)?;
     let passwords = AgentPasswordWatcher::start();
     let mut hall = DrillRunner::new(&harness, &passwords);
     let mut reports = Vec::new();
@@ -254,7 +254,7 @@ pub(super) fn start_writer(
         clients,
         pause_milliseconds: WRITER_PAUSE_MILLISECONDS,
         seconds_max: WRITER_SECONDS_MAX,
-        is_patient: false,
+        probes: Probes::Concurrent,
     };
     Ok(Writer::start(CLIENT_NAMESPACE, &arguments)?)
 }

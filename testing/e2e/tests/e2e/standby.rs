@@ -11,7 +11,7 @@ use testbed::harness::StatusSnapshot;
 use testbed::host::{project_root, run};
 use testbed::image::MYSQL_8_4;
 use testbed::tools;
-use testbed::workload::{AppCredentials, RunArguments, WorkloadTarget, Writer};
+use testbed::workload::{AppCredentials, Probes, RunArguments, WorkloadTarget, Writer};
 
 const MOCO_GUIDE: &str = include_str!("../../../../docs/guide/moco.md");
 /// The longest password that replication supports, with characters that need quoting. It
@@ -92,7 +92,7 @@ fn start_application(source: &StandaloneServer, standby: &ClusterFixture) -> Wri
         clients: 1,
         pause_milliseconds: 50,
         seconds_max: 900,
-        is_patient: false,
+        probes: Probes::Concurrent,
     };
     Writer::start(CLIENT_NAMESPACE, &arguments).unwrap()
 }

@@ -68,6 +68,12 @@ impl TestHarness {
             .signal_mysqld(Signal::SIGKILL)
     }
 
+    /// SIGKILL to the agent of a Pod. It is PID 1, so the kernel kills mysqld too.
+    pub fn kill_container(&self, namespace: &str, pod: &str) -> Result<(), HarnessError> {
+        self.processes(namespace, pod)?
+            .signal_agent(Signal::SIGKILL)
+    }
+
     /// Kills the leader with SIGKILL, so that it cannot release its Lease. Also deletes its Pod to
     /// avoid the kubelet's restart backoff.
     pub fn kill_operator(&self) -> Result<(), HarnessError> {

@@ -113,7 +113,8 @@ pub fn load_program(cluster: &Cluster, binary: &Path) -> Result<(), ImageError> 
     load_program_as(cluster, binary, KATAZUKE)
 }
 
-pub(super) fn load_program_as(
+/// Like [`load_program`], under another image name.
+pub fn load_program_as(
     cluster: &Cluster,
     binary: &Path,
     image: &'static str,

@@ -13,7 +13,7 @@ pub use injected_bugs::load_with_injected_bugs;
 pub(crate) use katazuke::katazuke_archive;
 pub use katazuke::{
     BuildProfile, binary_dir, binary_dir_for, build_katazuke, host_tuple, load_katazuke,
-    load_program, run_build, strip,
+    load_program, load_program_as, run_build, strip,
 };
 pub use mysql::debian::extract as extract_debian_packages;
 pub use mysql::{MysqlImage, mysql_root};

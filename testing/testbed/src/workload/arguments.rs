@@ -54,9 +54,19 @@ pub struct RunArguments {
     /// Stop after this many seconds.
     #[arg(long, default_value_t = 3600)]
     pub seconds_max: u64,
-    /// Probe with one session that waits for its response, as a client of the proxy should.
-    #[arg(long = "patient")]
-    pub is_patient: bool,
+    #[arg(long, value_enum, default_value_t = Probes::Concurrent)]
+    pub probes: Probes,
+}
+
+/// How the workload measures downtime.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Probes {
+    /// Open another session whenever all are blocked.
+    Concurrent,
+    /// Also log in for each of 20 writes a second, to measure the application's downtime.
+    WithLogins,
+    /// Use one session that waits for its response, as a client of the proxy should.
+    Patient,
 }
 
 /// Options for reading the table back.

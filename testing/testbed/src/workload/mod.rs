@@ -7,14 +7,14 @@ mod process;
 mod writer;
 
 pub use arguments::{
-    AppCredentials, PASSWORD_VARIABLE, ReadArguments, RunArguments, WorkloadTarget,
+    AppCredentials, PASSWORD_VARIABLE, Probes, ReadArguments, RunArguments, WorkloadTarget,
 };
 pub use error::WorkloadError;
 pub use process::{Writer, read_from_namespace, xtask_binary};
 pub use verify::{
     DowntimeInterval, DurabilityCheck, HistoryLine, InvalidHistoryError, PROBE_CLIENT, PrimaryTerm,
-    TableSnapshot, WriteAttempt, WriteHistory, WriteOutcome, primary_terms, successful_probe_times,
-    wall_micros, write_gap,
+    TableSnapshot, WriteAttempt, WriteHistory, WriteOutcome, application_downtime_ms,
+    primary_terms, successful_probe_times, wall_micros, write_gap,
 };
 pub use writer::{read, run};
 

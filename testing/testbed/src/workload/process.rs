@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use clap::ValueEnum;
 use verify::{InvalidHistoryError, TableSnapshot, WriteHistory};
 
 use super::WorkloadError;
@@ -82,7 +83,7 @@ impl Writer {
             clients,
             pause_milliseconds,
             seconds_max,
-            is_patient,
+            probes,
         } = arguments;
         if let Some(folder) = record.parent() {
             create_folder(folder)?;
@@ -98,7 +99,11 @@ impl Writer {
             .arg("--record")
             .arg(record)
             .args(["--clients", &clients.to_string()]);
-        command.args(is_patient.then_some("--patient"));
+        command.args(
+            probes
+                .to_possible_value()
+                .map(|it| format!("--probes={}", it.get_name())),
+        );
         command.args(["--pause-milliseconds", &pause_milliseconds.to_string()]);
         command.args(["--seconds-max", &seconds_max.to_string()]);
         command

@@ -9,12 +9,13 @@ use verify::{
 };
 
 use super::WorkloadError;
-use super::arguments::{ReadArguments, RunArguments};
+use super::arguments::{Probes, ReadArguments, RunArguments};
 
 /// The resolution of write downtime measurements.
 const PROBE_INTERVAL: Duration = Duration::from_millis(20);
 /// Limits pending probes while the server is unresponsive.
 const MAX_CONCURRENT_PROBES: usize = 80;
+const LOGIN_INTERVAL: Duration = Duration::from_millis(50);
 const PATIENT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Allows a new Service endpoint to become reachable.
 const SERVICE_TIMEOUT_SECONDS: u64 = 30;
@@ -28,10 +29,11 @@ pub async fn run(arguments: &RunArguments) -> Result<(), WorkloadError> {
         clients,
         pause_milliseconds,
         seconds_max,
-        is_patient,
+        probes,
     } = arguments;
+    let is_patient = *probes == Probes::Patient;
     let mut endpoint = target.endpoint();
-    if *is_patient {
+    if is_patient {
         endpoint.timeouts.connect = PATIENT_TIMEOUT;
         endpoint.timeouts.statement = PATIENT_TIMEOUT;
     }
@@ -48,11 +50,8 @@ pub async fn run(arguments: &RunArguments) -> Result<(), WorkloadError> {
         clients: *clients,
         pause,
         probe_interval: PROBE_INTERVAL,
-        max_concurrent_probes: if *is_patient {
-            1
-        } else {
-            MAX_CONCURRENT_PROBES
-        },
+        max_concurrent_probes: if is_patient { 1 } else { MAX_CONCURRENT_PROBES },
+        login_interval: (*probes == Probes::WithLogins).then_some(LOGIN_INTERVAL),
         first_id: 1,
         track_gtids: false,
     };

@@ -46,6 +46,7 @@ pub struct DrillResult {
     /// When the faults that took effect were requested.
     pub faults: Vec<Timestamp>,
     pub downtime_milliseconds: Option<u64>,
+    pub application_downtime_milliseconds: Option<u64>,
     /// The time from the first fault until the cluster was Healthy.
     pub healthy_after_seconds: Option<f64>,
     pub primary_before: Option<String>,
@@ -117,6 +118,7 @@ fn totals(writes: &WriteStatistics) -> Markup {
         acknowledged,
         unknown,
         unavailable_milliseconds,
+        application_downtime_milliseconds,
         lost,
     } = *writes;
     html! {
@@ -128,6 +130,9 @@ fn totals(writes: &WriteStatistics) -> Markup {
                 }
             }
             div { dt { "Longest write downtime" } dd { (seconds(unavailable_milliseconds)) } }
+            @if let Some(downtime) = application_downtime_milliseconds {
+                div { dt { "Longest application downtime" } dd { (seconds(downtime)) } }
+            }
             div { dt { "Writes acknowledged" } dd { (acknowledged) " " small { "of " (attempted) } } }
             div {
                 dt { "Not acknowledged" }
@@ -159,7 +164,13 @@ fn findings(findings: &[Finding]) -> Markup {
 }
 
 fn drills(drills: &[DrillResult]) -> Markup {
-    const COLUMNS: [&str; 4] = ["Result", "Write downtime", "Healthy after", "Primary"];
+    const COLUMNS: [&str; 5] = [
+        "Result",
+        "Write downtime",
+        "Application downtime",
+        "Healthy after",
+        "Primary",
+    ];
     html! {
         section {
             h2 { "Drills" }
@@ -187,7 +198,7 @@ fn drills(drills: &[DrillResult]) -> Markup {
     }
 }
 
-fn drill_cells(drill: &DrillResult) -> [Markup; 4] {
+fn drill_cells(drill: &DrillResult) -> [Markup; 5] {
     let text = |value: Option<String>| html! { (value.as_deref().unwrap_or(NO_VALUE)) };
     let primary = drill.primary_before.as_ref();
     let primary = primary.map(|before| match &drill.primary_after {
@@ -199,6 +210,7 @@ fn drill_cells(drill: &DrillResult) -> [Markup; 4] {
     [
         drill.outcome.badge(),
         text(drill.downtime_milliseconds.map(seconds)),
+        text(drill.application_downtime_milliseconds.map(seconds)),
         text(healthy.map(|seconds| format!("{seconds:.0} s"))),
         text(primary),
     ]

@@ -34,6 +34,7 @@ impl HtmlReport {
             outcome: Outcome::NotStarted,
             faults: Vec::new(),
             downtime_milliseconds: None,
+            application_downtime_milliseconds: None,
             healthy_after_seconds: None,
             primary_before: None,
             primary_after: None,
@@ -69,6 +70,9 @@ fn drill_result(drill: &DrillRecord) -> DrillResult {
         outcome: drill.verdict.map_or(Outcome::InProgress, Outcome::Decided),
         faults: injected.map(|fault| fault.planned_at.0).collect(),
         downtime_milliseconds: drill.writes.map(|it| it.unavailable_milliseconds),
+        application_downtime_milliseconds: drill
+            .writes
+            .and_then(|it| it.application_downtime_milliseconds),
         healthy_after_seconds: recovery
             .map(|(fault, healthy)| healthy.0.duration_since(fault.planned_at.0).as_secs_f64()),
         primary_before: Some(drill.primary_before.clone()),

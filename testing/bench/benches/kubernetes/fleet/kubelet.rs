@@ -38,6 +38,9 @@ pub(super) struct Observed {
     pub(super) healthy: BTreeSet<u32>,
     /// When each Pod with the primary's role label got it, by Pod name.
     pub(super) primary_since: BTreeMap<String, Instant>,
+    /// The Pods with the replica's role label, and how often one has lost it without a promotion.
+    replicas: BTreeSet<String>,
+    pub(super) lost_labels: u32,
     /// When each unschedulable Pod appeared.
     pub(super) unschedulable_pods: BTreeMap<String, Instant>,
 }
@@ -92,8 +95,15 @@ impl Kubelet {
     }
 
     fn observe_role(&self, pod: &Summary) {
-        let labeled = &mut self.observed().primary_since;
-        if label(pod, labels::ROLE) == labels::ROLE_PRIMARY {
+        let observed = &mut *self.observed();
+        let role = label(pod, labels::ROLE);
+        if role == labels::ROLE_REPLICA {
+            observed.replicas.insert(pod.name_any());
+        } else if observed.replicas.remove(&pod.name_any()) && role.is_empty() {
+            observed.lost_labels += 1;
+        }
+        let labeled = &mut observed.primary_since;
+        if role == labels::ROLE_PRIMARY {
             labeled.entry(pod.name_any()).or_insert_with(Instant::now);
         } else {
             labeled.remove(&pod.name_any());

@@ -74,7 +74,7 @@ pub(crate) enum FleetError {
 pub(crate) fn measure(options: &Options) -> Result<(), FleetError> {
     let binary = options.program.build()?;
     let mut terminal = Terminal::new();
-    let harness = setup::start_cluster(&terminal)?;
+    let harness = TestHarness::new(super::start_empty_cluster(&terminal)?)?;
     let result = setup::install(&harness, &binary, &mut terminal)
         .and_then(|memory_limit| run(&harness, options, memory_limit, terminal));
     cluster::down()?;

@@ -19,7 +19,7 @@ use super::probe::Probe;
 use super::report::{Report, seconds};
 use super::usage::{self, SharedCpu};
 use super::watch::apply;
-use super::{FleetError, Options};
+use super::{FleetError, Options, setup};
 
 /// The number of probe failovers per median.
 const FAILOVERS: usize = 5;
@@ -183,7 +183,45 @@ impl<'a> Benchmark<'a> {
         );
         self.change_leader()?;
         self.fail_primaries(&mut probe)?;
-        probe.verify(&mut self.terminal)
+        probe.verify(&mut self.terminal)?;
+        self.starve_operator()
+    }
+
+    /// A new leader connects to every agent with a tenth of a core.
+    fn starve_operator(&mut self) -> Result<(), FleetError> {
+        self.report.section("Operator limited to a tenth of a core");
+        self.settle()?;
+        let (harness, kubelet) = (self.harness, self.kubelet.clone());
+        let lost_before = kubelet.observed().lost_labels;
+        let started_at = Instant::now();
+        setup::set_cpu(
+            harness,
+            ["--requests=cpu=100m", "--limits=cpu=100m"],
+            &mut self.terminal,
+        )?;
+        let count = self.options.clusters as usize;
+        let waited = self.wait_for("agents are connected", count * INSTANCES as usize, || {
+            watched_since(&kubelet, started_at)
+        });
+        let elapsed = waited.is_ok().then(|| started_at.elapsed());
+        self.report.row(
+            "time until all simulated agents are connected",
+            seconds(elapsed),
+        );
+        sleep(SAMPLE_PERIOD);
+        let lost = kubelet.observed().lost_labels - lost_before;
+        self.report
+            .row("healthy replicas that lost their role label", lost);
+        let healthy = kubelet.observed().healthy.len();
+        self.report
+            .row("Healthy clusters", format!("{healthy} of {count}"));
+        // A limit of zero means none.
+        setup::set_cpu(
+            harness,
+            ["--requests=cpu=1", "--limits=cpu=0"],
+            &mut self.terminal,
+        )?;
+        waited
     }
 
     /// Creates the simulated clusters, unless they are already Healthy.
@@ -203,6 +241,7 @@ impl<'a> Benchmark<'a> {
         let leader = self.leader_cpu()?;
         let harness = self.harness;
         let started_at = Instant::now();
+        let position = harness.cluster.audit_log().position()?;
         let mut created = healthy.len();
         self.wait_for("simulated clusters are Healthy", count as usize, || {
             let healthy = kubelet.observed().healthy.len();
@@ -221,6 +260,10 @@ impl<'a> Benchmark<'a> {
             seconds(Some(started_at.elapsed())),
         );
         self.report_cpu(&leader, &shared);
+        self.settle()?;
+        let requests = usage::operator_requests(harness, position)?;
+        let each = |total| format!("{:.1} per cluster", f64::from(total) / f64::from(count));
+        self.report.requests(&requests, each);
         Ok(())
     }
 

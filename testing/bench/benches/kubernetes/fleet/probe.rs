@@ -8,7 +8,7 @@ use testbed::cluster::{CLIENT_NAMESPACE, Cluster};
 use testbed::harness::{Signal, TestHarness};
 use testbed::host::project_root;
 use testbed::terminal::Terminal;
-use testbed::workload::{RunArguments, Writer, wall_micros, write_gap};
+use testbed::workload::{Probes, RunArguments, Writer, wall_micros, write_gap};
 
 use super::FleetError;
 use super::kubelet::Kubelet;
@@ -46,7 +46,7 @@ impl<'a> Probe<'a> {
             clients: CLIENTS,
             pause_milliseconds: PAUSE_MILLISECONDS,
             seconds_max: WRITER_SECONDS_MAX,
-            is_patient: false,
+            probes: Probes::Concurrent,
         };
         Ok(Self {
             harness,

@@ -1,12 +1,11 @@
-//! Starts the local cluster and installs the operator for the fleet benchmark.
+//! Installs the operator for the fleet benchmark.
 
 use std::path::Path;
 
 use manifests::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT};
-use testbed::cluster::{ExistingClusterPolicy, UpOptions, up};
 use testbed::harness::TestHarness;
-use testbed::host::{Needs, check_prerequisites, project_root};
-use testbed::image::{MysqlImage, load_program};
+use testbed::host::project_root;
+use testbed::image::load_program;
 use testbed::terminal::Terminal;
 
 use super::FleetError;
@@ -19,17 +18,6 @@ const FLEET_RESOURCES: &str = r#"[
     {"op": "replace", "path": "/spec/template/spec/containers/0/resources/requests/cpu", "value": "1"}
 ]"#;
 
-pub(super) fn start_cluster(terminal: &Terminal) -> Result<TestHarness, FleetError> {
-    check_prerequisites(Needs::LocalCluster)?;
-    let cluster = up(&UpOptions {
-        nodes: 3,
-        mysql: vec![MysqlImage::V9_7],
-        existing: ExistingClusterPolicy::Replace,
-        progress: terminal.progress(),
-    })?;
-    Ok(TestHarness::new(cluster)?)
-}
-
 /// Installs `deploy/` without the memory limit, so that the operator's need can be measured.
 /// Returns the removed limit.
 pub(super) fn install(
@@ -39,18 +27,33 @@ pub(super) fn install(
 ) -> Result<String, FleetError> {
     load_program(&harness.cluster, binary)?;
     harness.apply(&project_root().join("deploy"))?;
-    let kubectl = |arguments: &[&str]| {
-        let target = [
-            "deployment",
-            OPERATOR_SERVICE_ACCOUNT,
-            "--namespace",
-            OPERATOR_NAMESPACE,
-        ];
-        harness.cluster.kubectl(arguments.iter().chain(&target))
-    };
-    let limit = kubectl(&["get", "--output", MEMORY_LIMIT])?;
-    kubectl(&["patch", "--type=json", "--patch", FLEET_RESOURCES])?;
+    let limit = kubectl(harness, &["get", "--output", MEMORY_LIMIT])?;
+    kubectl(
+        harness,
+        &["patch", "--type=json", "--patch", FLEET_RESOURCES],
+    )?;
     harness.scale_operator(OPERATOR_REPLICAS, terminal)?;
     terminal.log("installed the operator");
     Ok(limit)
+}
+
+/// Replaces the operator's Pods with ones that have these arguments of `kubectl set resources`.
+pub(super) fn set_cpu(
+    harness: &TestHarness,
+    resources: [&str; 2],
+    terminal: &mut Terminal,
+) -> Result<(), FleetError> {
+    harness.scale_operator(0, terminal)?;
+    kubectl(harness, &["set", "resources", resources[0], resources[1]])?;
+    Ok(harness.scale_operator(OPERATOR_REPLICAS, terminal)?)
+}
+
+fn kubectl(harness: &TestHarness, arguments: &[&str]) -> Result<String, FleetError> {
+    let target = [
+        "deployment",
+        OPERATOR_SERVICE_ACCOUNT,
+        "--namespace",
+        OPERATOR_NAMESPACE,
+    ];
+    Ok(harness.cluster.kubectl(arguments.iter().chain(&target))?)
 }

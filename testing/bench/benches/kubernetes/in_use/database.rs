@@ -7,11 +7,12 @@ use testbed::harness::{
     AdminSession, AgentPasswordWatcher, HarnessError, MysqlClusterName, StatusSnapshot,
     TestHarness, WaitOptions,
 };
-use testbed::image::BuildProfile;
+use testbed::image::MysqlImage;
 use testbed::terminal::Terminal;
 use testbed::tools;
 
 use crate::kubernetes::floor::{FloorAccount, primary_pod};
+use crate::program::Program;
 
 /// An update logs each row twice, so one of all rows adds 5 MB to the binary log.
 const FILLER_ROWS: u64 = 2_500;
@@ -20,27 +21,15 @@ const FILLER_ROW_BYTES: u64 = 1_000;
 const STATEMENTS_PER_BATCH: usize = 5;
 const WAIT_SECONDS_MAX: u64 = 300;
 
-#[derive(Debug, clap::Args)]
-pub(super) struct Build {
-    /// Use a debug build, to test the benchmark itself.
-    #[arg(long)]
-    pub(super) debug: bool,
-}
-
 /// Starts a new local cluster. Also returns the seconds until the MySQLCluster was Healthy.
 pub(super) fn create_cluster(
-    build: &Build,
+    program: &Program,
     name: &MysqlClusterName,
     manifest: &serde_json::Value,
     terminal: &mut Terminal,
 ) -> Result<(TestHarness, FloorAccount, f64), DemoError> {
     tools::SYSBENCH.install(&terminal.progress())?;
-    let profile = if build.debug {
-        BuildProfile::Debug
-    } else {
-        BuildProfile::Release
-    };
-    let harness = start_test_bed(profile, terminal)?;
+    let harness = start_test_bed(MysqlImage::default(), || program.build(), terminal)?;
     let passwords = AgentPasswordWatcher::start();
     terminal.log(&format!("creating MySQLCluster {name}"));
     let started = terminal.seconds();

@@ -21,36 +21,42 @@ use testbed::terminal::Terminal;
 use testbed::workload::WriteHistory;
 
 use super::floor::FloorAccount;
-use database::{Build, Database, create_cluster};
+use crate::program::Program;
+use database::{Database, create_cluster};
 
 /// The seconds in which sysbench must have committed before a step begins.
 const WARM_UP_SECONDS: usize = 2;
 const LOAD_START_SECONDS_MAX: u64 = 60;
 const STATUS_SECONDS_MAX: u64 = 5;
+/// The defaults are sized for two cores.
+const ROUNDS: u32 = 3;
+const BINLOG_MEGABYTES: u64 = 500;
+const RATE: u32 = 20;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
     /// How often each fault is measured on each database. A round needs up to 5 GB of disk space.
-    #[arg(long, default_value_t = Self::DEFAULT.rounds, value_parser = value_parser!(u32).range(1..=9))]
+    #[arg(long, default_value_t = ROUNDS, value_parser = value_parser!(u32).range(1..=9))]
     rounds: u32,
     /// The binary log written before each fault on the database in use, in MB.
-    #[arg(long, default_value_t = Self::DEFAULT.binlog_megabytes, value_parser = value_parser!(u64).range(..=950))]
+    #[arg(long, default_value_t = BINLOG_MEGABYTES, value_parser = value_parser!(u64).range(..=950))]
     binlog_megabytes: u64,
     /// sysbench transactions per second, in addition to the demo's writer.
-    #[arg(long, default_value_t = Self::DEFAULT.rate, value_parser = value_parser!(u32).range(1..=10_000))]
+    #[arg(long, default_value_t = RATE, value_parser = value_parser!(u32).range(1..=10_000))]
     rate: u32,
     #[command(flatten)]
-    build: Build,
+    program: Program,
 }
 
 impl Options {
-    /// Sized for two cores.
-    pub(crate) const DEFAULT: Self = Self {
-        rounds: 3,
-        binlog_megabytes: 500,
-        rate: 20,
-        build: Build { debug: false },
-    };
+    pub(crate) fn new(program: Program) -> Self {
+        Self {
+            rounds: ROUNDS,
+            binlog_megabytes: BINLOG_MEGABYTES,
+            rate: RATE,
+            program,
+        }
+    }
 }
 
 /// Runs the benchmark on a new local cluster. After a failure, it prints the measurements so far
@@ -59,7 +65,7 @@ pub(crate) fn measure(options: &Options) -> Result<(), DemoError> {
     let terminal = &mut Terminal::new();
     let name = demo_cluster_name();
     let (harness, account, ready_seconds) =
-        create_cluster(&options.build, &name, &manifest(&name), terminal)?;
+        create_cluster(&options.program, &name, &manifest(&name), terminal)?;
     let writer = start_writer(&harness, &name, TABLE)?;
     let mut bench = Benchmark {
         options,

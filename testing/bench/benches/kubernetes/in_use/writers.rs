@@ -17,9 +17,10 @@ use testbed::harness::{HarnessError, MysqlClusterName, TestHarness, WaitOptions}
 use testbed::host::run;
 use testbed::terminal::Terminal;
 
-use super::database::{Build, Database, create_cluster};
+use super::database::{Database, create_cluster};
 use super::{LOAD_START_SECONDS_MAX, WARM_UP_SECONDS};
 use crate::kubernetes::floor::FloorAccount;
+use crate::program::Program;
 
 const WRITERS: u32 = 64;
 const ONE_WRITER_SECONDS: u8 = 10;
@@ -32,6 +33,9 @@ pub(crate) struct Options {
     /// The memory limit of each Pod.
     #[arg(long, default_value = "2Gi")]
     memory: String,
+    /// The rows of the table, about 4,400 for each MiB.
+    #[arg(long, default_value_t = 100_000, value_parser = value_parser!(u32).range(1_000..=20_000_000))]
+    rows: u32,
     /// How long the 64 writers run before the fault.
     #[arg(long, default_value_t = 45, value_parser = value_parser!(u8).range(5..=90))]
     seconds: u8,
@@ -39,7 +43,7 @@ pub(crate) struct Options {
     #[arg(long)]
     switchover: bool,
     #[command(flatten)]
-    build: Build,
+    program: Program,
 }
 
 /// Runs all variants on one new local cluster, which stays running after a failure.
@@ -51,7 +55,7 @@ pub(crate) fn measure(options: &Options) -> Result<(), DemoError> {
     // The probe opens a connection every 20 ms while writes are blocked.
     manifest["spec"]["config"] = json!({"max_connections": "300"});
     let (harness, account, ready_seconds) =
-        create_cluster(&options.build, &name, &manifest, terminal)?;
+        create_cluster(&options.program, &name, &manifest, terminal)?;
     let mut defaults = Vec::new();
     for (variable, _) in options.variants.iter().filter_map(|it| it.split_once('=')) {
         let value = Database::connect(&harness, &name, &account)?.variable(variable)?;
@@ -170,7 +174,7 @@ impl Benchmark<'_> {
         let target = self.harness.primary_target(self.name, TABLE)?;
         let mut command = sysbench::on_client_host(self.harness, &target)?;
         command.args([
-            "--table-size=100000",
+            &format!("--table-size={}", self.options.rows),
             "--point-selects=0",
             "--range-selects=off",
         ]);

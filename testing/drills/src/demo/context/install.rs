@@ -70,7 +70,7 @@ pub(super) fn create(run: &Run<'_>, mut object: Value) -> Result<(), HarnessErro
 
 /// The objects of deploy/ that the operator needs, moved to `namespace`. Its only
 /// cluster-wide permission is to read Nodes.
-fn operator_objects(image: &str, namespace: &str) -> Result<Vec<Value>, serde_json::Error> {
+pub fn operator_objects(image: &str, namespace: &str) -> Result<Vec<Value>, serde_json::Error> {
     let files = manifests::install(image)?;
     let mut objects = Vec::new();
     let mut namespaced_rules = Vec::new();

@@ -13,6 +13,7 @@ mod writer;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 pub use error::ContextError;
+pub use install::operator_objects;
 
 use self::connection::ExistingCluster;
 use self::preflight::Installation;

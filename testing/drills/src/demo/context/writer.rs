@@ -23,7 +23,7 @@ const VERIFY_SECONDS_MAX: u64 = 300;
 /// The low rate keeps the log below the kubelet's default rotation size for about 15 minutes.
 const COMMAND: &str = "/usr/bin/katazuke verify --user=app --schema=app \
     --password-file=/app/password --seconds=3600 --rate=20 --settle-seconds=120 \
-    --history=/dev/stdout --output=json --keep";
+    --history=/dev/stdout --output=json --keep --logins";
 
 pub(super) struct WriterPod<'a> {
     run: &'a Run<'a>,

@@ -11,7 +11,7 @@ use crate::harness::{
 };
 use crate::image::MYSQL;
 use crate::terminal::Terminal;
-use crate::workload::{RunArguments, WriteHistory, Writer, primary_terms, wall_micros};
+use crate::workload::{Probes, RunArguments, WriteHistory, Writer, primary_terms, wall_micros};
 
 use super::expect::{check, wait_for};
 
@@ -84,7 +84,7 @@ impl DatabaseTest {
             pause_milliseconds: 10,
             seconds_max: 1800,
             // Concurrent probes would occupy the emulated CPU with TLS handshakes.
-            is_patient: true,
+            probes: Probes::Patient,
         };
         Ok(Writer::start(CLIENT_NAMESPACE, &arguments)?)
     }
