@@ -1070,6 +1070,50 @@
       find: let to = is_needed.then_some(primary);
       put: let to = (is_needed && observed.pinned_primary.is_some()).then_some(primary);
 
+- name: pin-never-released
+  rule: section 9
+  what: the primary Service keeps the pin of a promotion
+  seeds: 100
+  breaks: [L1]
+  edits:
+    - file: crates/core/src/replication/routing.rs
+      find: pinned == Some(primary) && !is_settled
+      put: pinned == Some(primary) && (!is_settled || is_pin_redundant(observed))
+
+- name: dying-after-shutdown
+  rule: fo-0 (fact 5)
+  what: a mysqld that has begun a shutdown is reported as dying
+  replicas: 3
+  story: 27
+  seeds: 200
+  breaks: [I1, I4, I5]
+  edits:
+    - file: testing/sim/src/shutdown.rs
+      find: let time = self.shutdown_time().or(exit_time);
+      put: let time = self.shutdown_time().or(exit_time); self.begin_dying(id);
+
+- name: exit-after-shutdown
+  rule: fo-0 (fact 5)
+  what: an agent that reported a shutdown and then exited counts as killed
+  replicas: 3
+  story: 28
+  seeds: 200
+  breaks: [I1, I4, I5]
+  edits:
+    - file: crates/core/src/replication/primary_health.rs
+      find: "&& !last.not_strict.contains(&epoch)"
+      put: "&& epoch.0 > 0"
+
+- name: applier-deferred-for-good
+  rule: so-5
+  what: the applier of the old primary is not started after the promotion
+  seeds: 100
+  breaks: [L1]
+  edits:
+    - file: crates/core/src/replication/replica_state/mod.rs
+      find: if !replication.applier && !defers_applier(observed, ordinal) {
+      put: if !replication.applier && !defers_applier(observed, ordinal) && !replication.semi_sync_active {
+
 - name: restore-not-awaited
   rule: fs-1
   what: Pods start before the restore has finished

@@ -25,7 +25,7 @@ pub enum Action {
         /// `None` removes it.
         role: Option<Role>,
     },
-    /// Make the primary Service select a Pod by its ordinal, because role labels cannot be written.
+    /// Make the primary Service select a Pod by its ordinal, in place of the role label.
     PinPrimaryService {
         /// The primary; `None` returns to the role label.
         to: Option<Ordinal>,
@@ -99,6 +99,8 @@ pub enum AgentCommand {
         within: GtidSet,
         /// Also enable acknowledgements, which saves the reconnection of `Admit`.
         acknowledge: bool,
+        /// Start only the receiver of a new channel. Another such command starts the applier.
+        defer_applier: bool,
     },
     /// Enable semi-sync acknowledgements on a replica.
     Admit { source_uuid: Uuid },

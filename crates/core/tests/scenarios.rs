@@ -100,6 +100,9 @@ fn advance(observed: &mut Observed, milliseconds: u64) {
         (holds.unwritable, &mut waits.unwritable_milliseconds),
         (holds.disk_full, &mut waits.disk_full_milliseconds),
         (holds.misrouted.is_some(), &mut waits.misrouted_milliseconds),
+        (holds.mislabeled, &mut waits.mislabeled_milliseconds),
+        (holds.redundant_pin, &mut waits.redundant_pin_milliseconds),
+        (holds.moving_primary, &mut waits.moving_primary_milliseconds),
         (holds.frozen.is_some(), &mut waits.frozen_milliseconds),
         (holds.overtaken.is_some(), &mut waits.overtaken_milliseconds),
     ] {

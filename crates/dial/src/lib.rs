@@ -35,7 +35,7 @@ pub use backoff::Backoff;
 pub use buffer::{MessageBuffer, Reservation, SizeError};
 
 /// Covers the TCP, TLS and HTTP/2 handshakes. A Pod on a failed node does not respond at all.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A failure to connect to or call an agent.
 #[derive(Debug, thiserror::Error)]
@@ -201,27 +201,35 @@ pub async fn connect(
     name: &str,
     tls: Arc<ClientConfig>,
 ) -> Result<Connection, DialError> {
-    let server = ServerName::try_from(name.to_owned())
-        .map_err(|error| DialError::TlsConfig(format!("{name}: {error}")))?;
-    let connecting = async {
-        let connect = |source| DialError::Connect { address, source };
-        let stream = dialer.dial(address, server, tls).await.map_err(connect)?;
-        let (sender, driver) = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await?;
-        let driver = tokio::spawn(async move {
-            if let Err(error) = driver.await {
-                tracing::debug!(%error, "agent connection closed with an error");
-            }
-        });
-        Ok(Connection {
-            sender,
-            authority: name.to_owned(),
-            closed: CancellationToken::new(),
-            _driver: Arc::new(AbortOnDropHandle::new(driver)),
-        })
-    };
+    let connecting = connect_without_timeout(dialer, address, name, tls);
     tokio::time::timeout(CONNECT_TIMEOUT, connecting)
         .await
         .unwrap_or(Err(DialError::Timeout(address)))
+}
+
+/// Like [`connect`], for a caller that applies [`CONNECT_TIMEOUT`] on a clock of its own.
+pub async fn connect_without_timeout(
+    dialer: &dyn Dialer,
+    address: SocketAddr,
+    name: &str,
+    tls: Arc<ClientConfig>,
+) -> Result<Connection, DialError> {
+    let server = ServerName::try_from(name.to_owned())
+        .map_err(|error| DialError::TlsConfig(format!("{name}: {error}")))?;
+    let connect = |source| DialError::Connect { address, source };
+    let stream = dialer.dial(address, server, tls).await.map_err(connect)?;
+    let (sender, driver) = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await?;
+    let driver = tokio::spawn(async move {
+        if let Err(error) = driver.await {
+            tracing::debug!(%error, "agent connection closed with an error");
+        }
+    });
+    Ok(Connection {
+        sender,
+        authority: name.to_owned(),
+        closed: CancellationToken::new(),
+        _driver: Arc::new(AbortOnDropHandle::new(driver)),
+    })
 }
 
 impl Connection {

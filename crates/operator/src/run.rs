@@ -218,6 +218,7 @@ pub async fn run_with(
             GameDayMode::Off
         },
     });
+    background.spawn(context.pacer.clock.clone().run());
     background.spawn(health::serve(options.listen, context.clone()).await?);
     background.spawn(explain::serve(options.explain_listen, context.clone(), level).await?);
     if options.shard.is_default() {

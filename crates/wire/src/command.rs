@@ -99,6 +99,9 @@ pub enum Command {
         /// Connect with semi-sync enabled, as after [`Self::Admit`]. Older agents ignore this.
         #[serde(default)]
         acknowledge: bool,
+        /// Start only the receiver of a new channel. Older agents start the applier too.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        defer_applier: bool,
     },
     /// Enable semi-sync on the replica and restart its receiver thread. The HA record must already
     /// list it as a semi-sync replica.

@@ -58,6 +58,10 @@ pub struct AgentState {
     /// SIGTERM was received: the Pod is being deleted.
     #[serde(default)]
     pub terminating: bool,
+    /// The primary's mysqld was killed or has crashed, and no shutdown had begun. `mysqld` has its
+    /// last state until the kernel has freed the process, which takes about 0.15 s for each GiB.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dying: bool,
     /// A terminating primary will wait more than 10 s longer for a switchover.
     #[serde(default)]
     pub keeps_serving: bool,

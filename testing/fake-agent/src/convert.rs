@@ -50,6 +50,7 @@ pub fn state(speaker: StateSource, agent: &Agent) -> AgentState {
         volume: volume(agent),
         mysqld: mysqld(agent, &cluster),
         terminating: agent.terminating,
+        dying: false,
         keeps_serving: agent.keeps_serving,
         freeze_look_ahead_milliseconds: 0,
         orderly_stop: agent.orderly_stop.clone(),
@@ -200,6 +201,7 @@ fn mysqld(agent: &Agent, cluster: &str) -> wire::MysqldState {
                 failed_starts: *failed_starts,
             }),
         },
+        Mysqld::Dying(_) => unreachable!("the model's mysqld exits at once"),
         Mysqld::Starting => wire::MysqldState::Starting,
         Mysqld::Running(server) => wire::MysqldState::Running {
             server: Box::new(self::server(agent, server, cluster)),
@@ -352,11 +354,13 @@ pub fn agent_command(act: &Command) -> AgentCommand {
             source,
             within,
             acknowledge,
+            defer_applier,
         } => AgentCommand::StartReplication {
             source: ordinal(&source.instance),
             source_uuid: source.uuid,
             within: within.clone(),
             acknowledge: *acknowledge,
+            defer_applier: *defer_applier,
         },
         Command::Admit { source } => AgentCommand::Admit {
             source_uuid: *source,

@@ -338,7 +338,12 @@ fn parse_volume_and_mysqld(
         failed_starts: tokens.number("failed-starts", 0)?,
         message: tokens.get("error").map(str::to_owned),
     };
-    if let Some(_running) = tokens.get("running") {
+    let process = match (tokens.get("running"), tokens.get("dying")) {
+        (Some(_), _) => Some(Mysqld::Running(parse_server(tokens, seen_version, level)?)),
+        (None, Some(uuid)) => Some(Mysqld::Dying(parse_uuid(uuid)?)),
+        (None, None) => None,
+    };
+    if let Some(mysqld) = process {
         let data = DataDirState {
             uuid: None,
             binlog: GtidSet::new(),
@@ -346,10 +351,7 @@ fn parse_volume_and_mysqld(
             last_binlogs: Vec::new(),
             rollback: None,
         };
-        return Ok((
-            Volume::Data(data),
-            Mysqld::Running(parse_server(tokens, seen_version, level)?),
-        ));
+        return Ok((Volume::Data(data), mysqld));
     }
     let volume = if tokens.has("empty") {
         Volume::Empty

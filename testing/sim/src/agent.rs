@@ -276,7 +276,7 @@ impl Simulation {
                 if let Some(volume) = self.volume_of_mut(id) {
                     volume.persisted.self_fenced = volume.persisted.self_fenced.max(version);
                 }
-                self.kill_mysqld(id);
+                self.signal_kill(id);
                 Outcome::Done
             }
             AgentCommand::Stop => self.begin_shutdown(id, Some(pending.reply_to.clone())),
@@ -296,8 +296,15 @@ impl Simulation {
                 source_uuid,
                 within,
                 acknowledge,
+                defer_applier,
             } => self.run_sql(pending, |sim| {
-                sim.start_replication(id, *source, *source_uuid, within, *acknowledge)
+                sim.start_replication(
+                    id,
+                    (*source, *source_uuid),
+                    within,
+                    *acknowledge,
+                    *defer_applier,
+                )
             }),
             AgentCommand::Admit { source_uuid } => {
                 self.run_sql(pending, |sim| sim.enable_acks(id, *source_uuid))
@@ -460,6 +467,8 @@ impl Simulation {
         let time = self.random_between(600, 2500) + self.extra_start_time(id);
         if let Some(process) = self.process_mut(id) {
             process.mysqld = Mysqld::Starting { run };
+            process.confirmed_at_shutdown = GtidSet::new();
+            process.knows_of_shutdown = false;
         }
         self.schedule(time, Event::Booted { process: id, run });
     }

@@ -6,16 +6,19 @@ use crate::world::Simulation;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct AgentConfig {
     /// A bit for each instance whose agent predates orderly stops, the look-ahead of `Freeze`,
-    /// `Follow.acknowledge`, `UnblockApplier` and `Warm`.
+    /// the flags of `Follow`, `UnblockApplier`, `Warm` and the report of a dying mysqld.
     old_instances: u32,
     /// `terminationGracePeriodSeconds`.
     pub(crate) grace_period_ms: u64,
+    /// How long the kernel takes to free a killed primary.
+    pub(crate) exit_ms: u64,
 }
 
 impl AgentConfig {
     pub(crate) const DEFAULT: Self = Self {
         old_instances: 0,
         grace_period_ms: 60_000,
+        exit_ms: 0,
     };
 
     pub(crate) const OLD: Self = Self {
@@ -33,8 +36,14 @@ impl AgentConfig {
             _ => 0,
         };
         let is_long = profile == Profile::PlannedWork || rng.u32(0..3) == 0;
+        let exit_ms = match rng.u32(0..8) {
+            0..3 => 0,
+            7 if !profile.checks_availability() => 8_000,
+            _ => rng.u64(100..1_500),
+        };
         Self {
             old_instances,
+            exit_ms,
             grace_period_ms: if is_long { 300_000 } else { 60_000 },
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use katazuke_core::Situation;
 
 /// Events that must occur at least once in a default run.
-pub const REQUIRED_COUNTERS: [&str; 105] = [
+pub const REQUIRED_COUNTERS: [&str; 108] = [
     "acknowledged writes",
     "writes to unblock waiting commits",
     "writes blocked by waiting commits",
@@ -60,6 +60,9 @@ pub const REQUIRED_COUNTERS: [&str; 105] = [
     "API writes delayed",
     "primary Service pinned or released",
     "failovers after a container kill",
+    "failovers before the kubelet's report",
+    "failovers from a dying primary",
+    "appliers deferred",
     "commits without acknowledgement",
     "mysqld killed",
     "power lost",

@@ -15,6 +15,15 @@ impl Simulation {
         }
     }
 
+    /// Marks the epoch for a shutdown, and reports that at once.
+    pub(crate) fn report_shutdown(&mut self, id: usize, epoch: Epoch) {
+        self.record_clean_exit(id, epoch);
+        if let Some(process) = self.process_mut(id) {
+            process.knows_of_shutdown = true;
+        }
+        self.publish_state(id);
+    }
+
     /// Disabling semi-sync releases waiting commits (fact 6), so the agent marks the epoch as not
     /// strict.
     pub(crate) fn disable_semi_sync_manually(&mut self, id: usize) {

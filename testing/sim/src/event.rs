@@ -48,6 +48,11 @@ pub(crate) enum Event {
         why: String,
     },
     StateReport(usize),
+    /// An operator reads the end of an exited agent's stream, and is refused a new connection.
+    StreamClosed {
+        operator: usize,
+        process: usize,
+    },
     Poll {
         process: usize,
         run: u64,
@@ -116,7 +121,7 @@ pub(crate) enum DeferredStep {
     Fenced { run: u64 },
     /// The agent detects the exit of a mysqld that accepted writes in this epoch.
     RecordExit { epoch: Epoch },
-    /// This mysqld completes a slow shutdown.
+    /// This mysqld completes a slow shutdown, or is reaped.
     Exited { run: u64 },
     /// The agent checks the target of a `Freeze` again.
     LookAhead,
@@ -181,6 +186,7 @@ impl Simulation {
                 self.receive_rejection(operator, run_id, ordinal, command_name, version, &why);
             }
             Event::StateReport(process) => self.tick_state_stream(process),
+            Event::StreamClosed { operator, process } => self.receive_stream_end(operator, process),
             Event::Poll {
                 process,
                 run,
@@ -223,7 +229,7 @@ impl Simulation {
             DeferredStep::Exited { run } => self.finish_shutdown(process, run),
             DeferredStep::LookAhead => self.advance_look_ahead(process),
             DeferredStep::Fenced { run } => self.finish_fence(process, run),
-            DeferredStep::RecordExit { epoch } => self.record_clean_exit(process, epoch),
+            DeferredStep::RecordExit { epoch } => self.report_shutdown(process, epoch),
         }
     }
 }

@@ -148,7 +148,7 @@ impl Simulation {
                     Fault::CutFromOperators(Some(other), Direction::Both, 36_000),
                 ),
             ],
-            17..=26 => self.mutant_sequence(number, primary),
+            17..=28 => self.mutant_sequence(number, primary),
             // A former leader acts late.
             _ => vec![
                 (0, Fault::OperatorPauses(0, time)),
@@ -231,6 +231,23 @@ impl Simulation {
                 (0, Fault::Work(Work::Cordon(primary, 60_000))),
                 (0, Fault::OperatorsDie(16_000 + delay)),
                 (delay, Fault::Delete(Some(primary))),
+            ],
+            // A shutdown confirms waiting commits, and the operators hear only of its beginning.
+            27 => vec![
+                (0, cut(one)),
+                (0, cut(other)),
+                (delay, Fault::Sigterm(Some(primary))),
+                (
+                    0,
+                    Fault::CutFromOperators(Some(primary), Direction::Both, time),
+                ),
+            ],
+            // The container is killed during such a shutdown, after the agent has reported it.
+            28 => vec![
+                (0, cut(one)),
+                (0, cut(other)),
+                (delay, Fault::Sigterm(Some(primary))),
+                (10, Fault::KillAgent(Some(primary))),
             ],
             // The primary is cut off while k is being raised.
             _ => vec![

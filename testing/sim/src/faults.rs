@@ -84,7 +84,7 @@ impl Simulation {
                 let victim = self.resolve_target(victim);
                 if let Some(id) = self.process_of(victim) {
                     self.counters.increment("mysqld killed");
-                    self.kill_mysqld(id);
+                    self.signal_kill(id);
                 }
             }
             Fault::KillAgent(victim) => self.kill_agent(victim),
@@ -313,11 +313,14 @@ impl Simulation {
         if works && !self.has_data(id) {
             self.counters.increment("clones interrupted");
         }
+        self.close_streams(id);
         self.kill_process(id);
+        // The kubelet may report the kill only together with the restart.
+        let is_reported = self.rng.bool();
         let Some(pod) = self.api.pods.get_mut(&victim) else {
             return;
         };
-        pod.killed = true;
+        pod.killed = is_reported;
         let uid = pod.uid.clone();
         let time = self.random_between(300, 3_000);
         self.schedule(

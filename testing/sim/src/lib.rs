@@ -18,6 +18,7 @@ mod coverage;
 mod deferred;
 mod directed;
 mod disk;
+mod dying;
 mod event;
 mod explore;
 mod external;

@@ -284,11 +284,11 @@ impl Server {
         }
     }
 
-    /// Restarts a failed applier whose receiver is connected to `source`. Returns whether it did.
+    /// Starts a stopped applier whose receiver is connected to `source`. Returns whether it did.
     pub(crate) fn retry_applier(&mut self, data: &DataDir, source: Uuid) -> bool {
         let is_retried = self.receiver == ReceiverState::Yes
             && data.source.is_some_and(|it| it.uuid == Some(source))
-            && self.applier_error.take().is_some();
+            && (self.applier_error.take().is_some() || !self.applier);
         self.applier |= is_retried;
         is_retried
     }
@@ -308,7 +308,7 @@ pub(crate) enum Mysqld {
         run: u64,
     },
     Running(Box<Server>),
-    /// The connections and the binlog are closed, and InnoDB is flushing.
+    /// mysqld no longer responds. InnoDB is flushing, or the kernel is freeing the process.
     Stopping {
         run: u64,
     },
@@ -323,6 +323,7 @@ pub(crate) struct Job {
 
 /// One container: the agent and its mysqld.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct Process {
     pub(crate) ordinal: Ordinal,
     pub(crate) generation: u32,
@@ -352,6 +353,12 @@ pub(crate) struct Process {
     pub(crate) answered: u64,
     /// When the last frame to each operator arrives: streams keep their order.
     pub(crate) arrives: [u64; 2],
+    /// The last frame to each operator did not get through.
+    pub(crate) has_lost_frame: [bool; 2],
+    /// The waiting commits that a shutdown of the latest mysqld confirmed.
+    pub(crate) confirmed_at_shutdown: GtidSet,
+    /// The agent lived to record that shutdown.
+    pub(crate) knows_of_shutdown: bool,
     /// When the operator leader last read its state stream.
     pub(crate) subscribed_at: u64,
     /// The peer poll in progress while no operator is connected.

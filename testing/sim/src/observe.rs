@@ -103,7 +103,7 @@ impl Simulation {
                 uid: pod.uid.clone(),
                 deleting: pod.deleting,
                 terminated: false,
-                killed: pod.killed,
+                killed: pod.killed || self.vanished_agent(operator, ordinal).is_some(),
                 role: pod.role,
                 outdated: pod.generation != wanted || pod.revision != self.api.revision,
                 problem: pod.unschedulable.then(|| "the node is cordoned".to_owned()),
@@ -173,6 +173,9 @@ impl Simulation {
             .filter(|cached| cached.pod == pod.uid)
         {
             None => silent(self.now - attempt_start, "not connected yet"),
+            Some(cached) if cached.exited.is_some() => {
+                silent(self.now - cached.last, "its port refuses connections")
+            }
             Some(cached) if self.now - cached.last > STREAM_TIMEOUT_MS => {
                 silent(self.now - cached.last, "its state stream timed out")
             }

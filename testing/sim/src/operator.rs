@@ -39,6 +39,8 @@ pub(crate) struct CachedAgentState {
     pub(crate) agent: Agent,
     pub(crate) last: u64,
     pub(crate) changed: u64,
+    /// The process that closed the stream after this state.
+    pub(crate) exited: Option<usize>,
 }
 
 /// One operator process.
@@ -184,6 +186,7 @@ impl Simulation {
             agent,
             last: now,
             changed,
+            exited: None,
         };
         operator.agent_states.insert(ordinal, cached);
     }
@@ -249,6 +252,7 @@ impl Simulation {
         };
         self.count_state(&observed, &judgement);
         self.record_pass(operator, &observed, &judgement, &planned);
+        self.check_early_failover(operator, &observed, &planned);
         self.check_routing(&observed, &judgement);
         self.reconcile_budget(&observed);
         self.update_hash(observed.record.version.0);

@@ -130,7 +130,9 @@ impl Simulation {
     pub(crate) fn finish_shutdown(&mut self, id: usize, run: u64) {
         let mysqld = self.process(id).map(|process| &process.mysqld);
         if matches!(mysqld, Some(Mysqld::Stopping { run: other }) if *other == run) {
-            self.counters.increment("slow shutdowns");
+            if !self.is_dying(id) {
+                self.counters.increment("slow shutdowns");
+            }
             self.kill_mysqld(id);
             self.publish_state(id);
         }
@@ -149,6 +151,7 @@ impl Simulation {
             file.stopped = true;
             file.in_use = false;
         }
+        self.processes[id].confirmed_at_shutdown = gtid_set(waiting.iter().map(|it| it.tx));
         for waiting in waiting {
             match waiting.writer {
                 CommitOrigin::Client | CommitOrigin::Account | CommitOrigin::Nudge => {
@@ -157,7 +160,10 @@ impl Simulation {
                 CommitOrigin::Applier | CommitOrigin::Empty => {}
             }
         }
-        if let (Some(time), Some(process)) = (self.shutdown_time(), self.process_mut(id)) {
+        // The process takes as long to free as a killed one, but is not reported as dying.
+        let exit_time = Some(self.agents.exit_ms).filter(|it| *it > 0 && serving.is_some());
+        let time = self.shutdown_time().or(exit_time);
+        if let (Some(time), Some(process)) = (time, self.process_mut(id)) {
             process.mysqld = Mysqld::Stopping { run };
             self.schedule(time, Event::DeferredStep(id, DeferredStep::Exited { run }));
         } else {

@@ -73,13 +73,14 @@ impl Simulation {
     pub(crate) fn start_replication(
         &mut self,
         id: usize,
-        source: Ordinal,
-        uuid: Uuid,
+        (source, uuid): (Ordinal, Uuid),
         within: &GtidSet,
         acknowledge: bool,
+        defer_applier: bool,
     ) -> Outcome {
         let is_ignored = acknowledge && self.is_old_agent(id);
         let acknowledge = acknowledge && !is_ignored;
+        let defer_applier = defer_applier && !self.is_old_agent(id);
         let now = self.now;
         let Some((server, data)) = self.server_and_data(id) else {
             return Outcome::Failed;
@@ -114,6 +115,7 @@ impl Simulation {
         server.stop_receiver();
         server.acks_on = acknowledge;
         server.applier = data.source.is_some();
+        let is_deferred = defer_applier && data.source.is_none();
         let known = data
             .source
             .filter(|former| former.ordinal == source)
@@ -125,9 +127,12 @@ impl Simulation {
             ordered: now,
         };
         server.change_source(data, source);
-        server.applier = true;
+        server.applier = !is_deferred;
         server.applier_error = None;
         server.start_receiver(now);
+        if is_deferred {
+            self.counters.increment("appliers deferred");
+        }
         if acknowledge {
             self.counters
                 .increment("replicas attached with acknowledgements");

@@ -86,10 +86,12 @@ impl Simulation {
         let ordinal = process.ordinal;
         let pod = process.pod.clone();
         for operator in 0..2 {
-            if !self.is_reachable(
+            let is_lost = !self.is_reachable(
                 NetworkEndpoint::Instance(ordinal),
                 NetworkEndpoint::Operator(operator),
-            ) {
+            );
+            self.processes[id].has_lost_frame[operator] = is_lost;
+            if is_lost {
                 continue;
             }
             let run_id = self.operators[operator].run_id;

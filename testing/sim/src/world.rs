@@ -344,6 +344,9 @@ impl Simulation {
             poll_in_progress: None,
             answered: self.now,
             arrives: [0; 2],
+            has_lost_frame: [false; 2],
+            confirmed_at_shutdown: GtidSet::new(),
+            knows_of_shutdown: false,
             subscribed_at: self.now,
             peer_poll: None,
         });
@@ -386,7 +389,7 @@ impl Simulation {
 
     /// Records the binlog transactions that InnoDB had not committed when mysqld died. An
     /// interrupted recovery may have committed them with the in-use flag still set.
-    fn record_prepared_transactions(&mut self, id: usize) {
+    pub(crate) fn record_prepared_transactions(&mut self, id: usize) {
         let prepared = match self.process(id).map(|process| &process.mysqld) {
             Some(Mysqld::Running(server)) => {
                 crate::disk::gtid_set(server.waiting.iter().map(|waiting| waiting.tx))

@@ -72,7 +72,8 @@ fn log_outcome(request: &CommandRequest, outcome: &CommandOutcome) {
 
 /// Queries mysqld so that the reply reflects the command's effect.
 async fn refresh_server_state(agent: &Arc<Agent>) {
-    let Some(running) = agent.mysqld_slot.running() else {
+    let running = agent.mysqld_slot.running();
+    let Some(running) = running.filter(|_| !agent.published.is_dying()) else {
         return;
     };
     let result = timeout(REFRESH_TIMEOUT, async {
@@ -209,9 +210,7 @@ async fn execute_command(
         Command::RenewUuid => renew_uuid(agent, request.revision),
         // Fencing has its own timeout and kills a hung mysqld.
         Command::Fence => fence::fence(agent, request.revision).await,
-        Command::FenceSelf => {
-            fence::fence_self(&agent.record_store, &agent.mysqld_slot, request.revision).await
-        }
+        Command::FenceSelf => fence::fence_self(agent, request.revision).await,
         Command::CatchUp => catch_up::catch_up(agent).await,
         Command::Warm { source } => warm::start(agent, source),
         Command::Kill => Ok(shutdown::kill(&agent.mysqld_slot).await),
@@ -278,13 +277,14 @@ async fn execute_sql_command(
             source,
             within,
             acknowledge,
+            defer_applier,
         } => {
             let acks = if *acknowledge {
                 replicate::Acks::On
             } else {
                 replicate::Acks::Off
             };
-            replicate::start_replication(context, source, within, acks).await
+            replicate::start_replication(context, source, within, acks, *defer_applier).await
         }
         Command::UnblockApplier => unblock_applier::unblock_applier(context).await,
         Command::Admit { source } => replicate::enable_acknowledgements(context, *source).await,

@@ -13,7 +13,6 @@ use crate::operations::CommandSession;
 use crate::operations::replication::stop_receiver;
 use crate::state::Agent;
 use crate::state::mysqld_slot::MysqldSlot;
-use crate::state::record_store::RecordStore;
 use crate::state::running::RunningMysqld;
 use crate::util::lock;
 
@@ -110,17 +109,26 @@ async fn stop_acknowledging(context: &mut CommandSession<'_>) -> Result<(), Comm
     Ok(())
 }
 
-/// Persists the fence, then kills mysqld. Works even if mysqld is unresponsive.
+/// Persists the fence, then kills mysqld. Works even if mysqld is unresponsive. The reply for a
+/// dying primary does not wait until it is reaped, because the election waits for the reply.
 pub(crate) async fn fence_self(
-    record_store: &RecordStore,
-    mysqld_slot: &MysqldSlot,
+    agent: &Agent,
     revision: RecordRevision,
 ) -> Result<CommandOutcome, CommandError> {
-    record_store.update(|record| {
+    agent.record_store.update(|record| {
         record.self_fenced = record.self_fenced.max(Some(revision));
     })?;
-    kill_mysqld(mysqld_slot).await;
-    Ok(CommandOutcome::Done)
+    let dying = async {
+        while !agent.published.is_dying() {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    // A dying mysqld needs no signal, so the kill may be abandoned at any point.
+    tokio::select! {
+        biased;
+        () = dying => Ok(CommandOutcome::Started),
+        () = kill_mysqld(&agent.mysqld_slot) => Ok(CommandOutcome::Done),
+    }
 }
 
 /// Briefly tries to set `offline_mode`, then kills and reaps mysqld.

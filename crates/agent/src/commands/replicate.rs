@@ -50,6 +50,7 @@ pub(crate) async fn start_replication(
     source: &MysqlEndpoint,
     within: &GtidSet,
     acks: Acks,
+    defers_applier: bool,
 ) -> Result<CommandOutcome, CommandError> {
     let mut server = context.observe().await?;
     if !server.read_only {
@@ -103,7 +104,11 @@ pub(crate) async fn start_replication(
         let statement = format!("{change}, SOURCE_AUTO_POSITION=1");
         context.execute(&statement).await?;
         set_acks(context, acks).await?;
-        context.execute("START REPLICA").await?;
+        if defers_applier {
+            start_thread(context, "IO_THREAD").await?;
+        } else {
+            context.execute("START REPLICA").await?;
+        }
     }
     wait_for_receiver(context, source).await
 }

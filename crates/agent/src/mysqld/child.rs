@@ -3,7 +3,7 @@
 
 use std::{
     collections::BTreeMap,
-    io,
+    fs, io,
     path::Path,
     process::{Command, Stdio},
     sync::{
@@ -58,6 +58,7 @@ pub(crate) struct ChildProcess {
     pid: Pid,
     exit_status: watch::Receiver<Option<ChildExitStatus>>,
     is_shutdown_requested: AtomicBool,
+    has_received_sigterm: AtomicBool,
     pub(crate) log: ErrorLog,
 }
 
@@ -98,22 +99,20 @@ impl ProcessManager {
         command: &mut Command,
         stdout: Stdio,
     ) -> io::Result<ChildProcess> {
-        command
-            .stdin(Stdio::null())
-            .stdout(stdout)
-            .stderr(Stdio::piped());
+        let (log, stderr) = ErrorLog::spawn_reader()?;
+        command.stdin(Stdio::null()).stdout(stdout).stderr(stderr);
         let (sender, exit_status) = watch::channel(None);
         // Hold the lock until the PID is registered, so that the reaper cannot miss it.
         let mut waiters = lock(&self.waiters);
-        let mut process = command.spawn()?;
+        let process = command.spawn()?;
         let pid = i32::try_from(process.id()).map_err(io::Error::other)?;
         waiters.insert(pid, sender);
         drop(waiters);
-        let log = ErrorLog::spawn_reader(process.stderr.take());
         Ok(ChildProcess {
             pid: Pid::from_raw(pid),
             exit_status,
             is_shutdown_requested: AtomicBool::default(),
+            has_received_sigterm: AtomicBool::default(),
             log,
         })
     }
@@ -138,6 +137,17 @@ fn reap_all(waiters: &ExitWaiters) {
     }
 }
 
+/// Reads a thread's line in proc_pid_stat(5). The parent rules out another process, in case `/proc`
+/// belongs to another PID namespace. A thread that ends alone has the exit code 0.
+fn has_main_thread_failed(stat: &str, parent: Pid) -> bool {
+    const PF_EXITING: i64 = 0x4;
+    let after_name = stat.rsplit_once(')').map_or("", |(_, rest)| rest);
+    let field = |number: usize| after_name.split_whitespace().nth(number - 3)?.parse().ok();
+    field(4) == Some(i64::from(parent.as_raw()))
+        && field(9).is_some_and(|flags| flags & PF_EXITING != 0)
+        && field(52).is_some_and(|exit_code| exit_code != 0)
+}
+
 impl ChildProcess {
     pub(crate) fn pid(&self) -> i32 {
         self.pid.as_raw()
@@ -146,6 +156,16 @@ impl ChildProcess {
     /// `None` while it runs.
     pub(crate) fn exit_status(&self) -> Option<ChildExitStatus> {
         *self.exit_status.borrow()
+    }
+
+    /// Whether a kill or a crash has ended the child before any shutdown began. Its other threads
+    /// are then ending too, but it cannot be reaped until the kernel has freed its memory.
+    pub(crate) async fn is_dying(&self) -> bool {
+        let pid = self.pid;
+        let stat = fs::read_to_string(format!("/proc/{pid}/task/{pid}/stat"));
+        stat.is_ok_and(|stat| has_main_thread_failed(&stat, Pid::this()))
+            && !self.has_received_sigterm.load(Ordering::Relaxed)
+            && self.log.rules_out_shutdown().await
     }
 
     /// Returns once the child is dead and reaped.
@@ -178,6 +198,7 @@ impl ChildProcess {
     /// Requests a clean shutdown with SIGTERM.
     pub(crate) fn request_shutdown(&self) {
         self.is_shutdown_requested.store(true, Ordering::Relaxed);
+        self.has_received_sigterm.store(true, Ordering::Relaxed);
         self.signal(Signal::SIGTERM);
     }
 
@@ -195,5 +216,30 @@ impl ChildProcess {
     pub(crate) async fn kill(&self) -> ChildExitStatus {
         self.signal(Signal::SIGKILL);
         self.wait().await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use nix::sys::wait::{Id, waitid};
+
+    use super::*;
+
+    #[test]
+    fn only_a_child_that_was_killed_or_has_failed_is_dying() {
+        for (script, expected) in [("kill -9 $$", true), ("exit 2", true), ("exit 0", false)] {
+            let script = format!("read line; {script}");
+            let mut command = Command::new("sh");
+            command.args(["-c", &script]).stdin(Stdio::piped());
+            let mut child = command.spawn().unwrap();
+            let pid = Pid::from_raw(child.id().try_into().unwrap());
+            let stat = || fs::read_to_string(format!("/proc/{pid}/task/{pid}/stat")).unwrap();
+            assert!(!has_main_thread_failed(&stat(), Pid::this()));
+            drop(child.stdin.take());
+            waitid(Id::Pid(pid), WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT).unwrap();
+            assert_eq!(has_main_thread_failed(&stat(), Pid::this()), expected);
+            assert!(!has_main_thread_failed(&stat(), pid));
+            child.wait().unwrap();
+        }
     }
 }

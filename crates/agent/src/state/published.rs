@@ -41,6 +41,7 @@ impl PublishedState {
             volume: VolumeState::Locked,
             mysqld: MysqldState::Gated { last_exit: None },
             terminating: false,
+            dying: false,
             keeps_serving: false,
             freeze_look_ahead_milliseconds: 0,
             orderly_stop: None,
@@ -102,6 +103,10 @@ impl PublishedState {
             };
             state.autonomous = (autonomous != AutonomousStatus::default()).then_some(autonomous);
         });
+    }
+
+    pub(crate) fn is_dying(&self) -> bool {
+        self.read(|state| state.dying)
     }
 
     /// The last published received GTID set. Empty if mysqld was not running.

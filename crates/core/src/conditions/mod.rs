@@ -177,7 +177,13 @@ fn ready_condition(observed: &Observed, judgement: &Judgement) -> Condition {
             ConditionDetail::Joined(recorded).render(observed),
             judgement.why
         );
-        return condition("Ready", false, "InstancesJoining", reason);
+        // The stored reason is the only memory of a rollout, whose instances rejoin too.
+        let kind = if observed.is_rolling_out {
+            ROLLING_OUT
+        } else {
+            "InstancesJoining"
+        };
+        return condition("Ready", false, kind, reason);
     }
     if standby::is_promotion_pending(observed) {
         return condition("Ready", false, "PromotionPending", judgement.why.clone());
@@ -199,10 +205,13 @@ fn ready_condition(observed: &Observed, judgement: &Judgement) -> Condition {
     }
 }
 
-/// Whether a rollout is still waiting for a restarted mysqld to respond.
+/// Whether a rollout is still waiting for a restarted mysqld to accept clients.
 fn is_rollout_restart_pending(observed: &Observed) -> bool {
-    let is_unavailable =
-        |ordinal| observed.server(ordinal).is_none() && !manual_fence::is_active(observed, ordinal);
+    let is_unavailable = |ordinal| {
+        let server = observed.server(ordinal);
+        server.is_none_or(|it| it.access == ClientAccess::Closed)
+            && !manual_fence::is_active(observed, ordinal)
+    };
     observed.is_rolling_out && desired_ordinals(observed).any(is_unavailable)
 }
 
@@ -471,7 +480,9 @@ fn primary_status(
             ConditionDetail::PrimaryNotServing.render(observed),
         ),
         PrimaryState::Starting => ("Starting", PrimaryReason::Starting.render(observed)),
-        PrimaryState::Down { .. } => ("Gated", ConditionDetail::PrimaryStopped.render(observed)),
+        PrimaryState::Down { .. } | PrimaryState::Dying => {
+            ("Gated", ConditionDetail::PrimaryStopped.render(observed))
+        }
         PrimaryState::Unresponsive { .. } => {
             ("Stuck", PrimaryFailure::Unresponsive.render(observed))
         }

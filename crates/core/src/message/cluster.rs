@@ -11,6 +11,7 @@ use crate::reason::{
     PodDeletionCause, ServingReason,
 };
 use crate::record::Ordinal;
+use crate::replication::routing::is_pin_redundant;
 
 impl Render for LifecycleReason {
     fn render(&self, observed: &Observed) -> String {
@@ -229,6 +230,12 @@ impl Render for PendingChange {
             Self::RecordDelivery => format!(
                 "The primary {primary} has not received status.ha version {} yet.",
                 observed.record.version
+            ),
+            Self::PinnedService(instance) if is_pin_redundant(observed) => format!(
+                "Service {}-primary selects {} by its ordinal, and returns to the role label in a \
+                 second.",
+                observed.cluster,
+                observed.name(*instance)
             ),
             Self::PinnedService(instance) => format!(
                 "The role labels of the Pods are out of date, so Service {cluster}-replica may \

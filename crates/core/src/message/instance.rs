@@ -20,6 +20,7 @@ impl Render for TransientState {
         match self {
             Self::Job(job) => format!("is running a job ({job})."),
             Self::Starting => "is starting mysqld.".to_owned(),
+            Self::Exiting => "is waiting for the kernel to free the memory of mysqld.".to_owned(),
             Self::VolumeLocked => {
                 "is waiting for a previous process to release its volume.".to_owned()
             }

@@ -98,11 +98,13 @@ fn format_command(command: &AgentCommand) -> String {
             source,
             within,
             acknowledge,
+            defer_applier,
             ..
         } => {
             let acks = if *acknowledge { " acks" } else { "" };
+            let threads = if *defer_applier { " receiver-only" } else { "" };
             format!(
-                "{name} source={source} within={}{acks}",
+                "{name} source={source} within={}{acks}{threads}",
                 format_gtids(within)
             )
         }

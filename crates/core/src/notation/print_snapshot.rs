@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
-use super::print::{format_gtids, format_record, role_keyword};
+use super::print::{format_gtids, format_record, format_uuid, role_keyword};
 use super::print_agent::{format_stored_record, write_data_dir, write_server};
 use super::print_differences::finding_lines;
 use super::print_first_start::first_start_lines;
@@ -291,6 +291,9 @@ fn waits_line(waits: &WaitDurations) -> LineBuilder {
         unwritable_milliseconds,
         disk_full_milliseconds,
         misrouted_milliseconds,
+        mislabeled_milliseconds,
+        redundant_pin_milliseconds,
+        moving_primary_milliseconds,
         lagging_milliseconds,
         slow_milliseconds,
         applier_stopped_milliseconds,
@@ -307,6 +310,9 @@ fn waits_line(waits: &WaitDurations) -> LineBuilder {
     line.milliseconds("closed", Some(*unwritable_milliseconds), Some(0));
     line.milliseconds("full", Some(*disk_full_milliseconds), Some(0));
     line.milliseconds("astray", Some(*misrouted_milliseconds), Some(0));
+    line.milliseconds("mislabeled", Some(*mislabeled_milliseconds), Some(0));
+    line.milliseconds("redundant-pin", Some(*redundant_pin_milliseconds), Some(0));
+    line.milliseconds("moving", Some(*moving_primary_milliseconds), Some(0));
     line.instance_durations("lagging", lagging_milliseconds);
     line.instance_durations("slow", slow_milliseconds);
     line.instance_durations("halted", applier_stopped_milliseconds);
@@ -442,6 +448,7 @@ fn write_agent(line: &mut LineBuilder, observed: &Observed, ordinal: Ordinal, ag
                 &ordinals,
             );
         }
+        (Mysqld::Dying(uuid), _) => line.value("dying", format_uuid(*uuid)),
         (Mysqld::Starting, volume) => {
             line.flag("starting");
             write_volume(line, volume);

@@ -18,6 +18,12 @@ pub struct WaitDurations {
     pub disk_full_milliseconds: u64,
     /// The Kubernetes-managed endpoints of the primary Service lack the primary.
     pub misrouted_milliseconds: u64,
+    /// The role labels would not select exactly the writable primary.
+    pub mislabeled_milliseconds: u64,
+    /// The primary Service is pinned although the role labels are correct.
+    pub redundant_pin_milliseconds: u64,
+    /// The members are being fenced or a new primary is being promoted.
+    pub moving_primary_milliseconds: u64,
     /// A semi-sync replica is lagging.
     pub lagging_milliseconds: BTreeMap<Ordinal, u64>,
     /// A volume has high fsync latency.

@@ -151,7 +151,7 @@ pub struct Pod {
     pub deleting: bool,
     /// All containers have terminated permanently, or the node is declared out of service.
     pub terminated: bool,
-    /// SIGKILL ended the container of the agent and mysqld, and it has not been restarted.
+    /// The container of the agent and mysqld ended without a shutdown, and has not been restarted.
     pub killed: bool,
     pub role: Option<Role>,
     /// The Pod was created from an outdated spec.
@@ -347,6 +347,9 @@ pub enum Mysqld {
     },
     Starting,
     Running(Server),
+    /// This primary was killed or has crashed, and no shutdown had begun. The kernel is still
+    /// freeing its memory, so the volume has not been read.
+    Dying(Uuid),
 }
 
 /// After this many failed starts, mysqld counts as unable to start. Non-urgent retries are 30 s
@@ -358,7 +361,7 @@ impl Agent {
     pub fn server(&self) -> Option<&Server> {
         match &self.mysqld {
             Mysqld::Running(server) => Some(server),
-            Mysqld::Stopped { .. } | Mysqld::Starting => None,
+            Mysqld::Stopped { .. } | Mysqld::Starting | Mysqld::Dying(_) => None,
         }
     }
 
@@ -380,7 +383,10 @@ impl Agent {
     pub fn stopped_data_dir(&self) -> Option<&DataDirState> {
         match (&self.mysqld, &self.volume) {
             (Mysqld::Stopped { .. }, Volume::Data(data)) => Some(data),
-            (Mysqld::Stopped { .. } | Mysqld::Starting | Mysqld::Running(_), _) => None,
+            (
+                Mysqld::Stopped { .. } | Mysqld::Starting | Mysqld::Running(_) | Mysqld::Dying(_),
+                _,
+            ) => None,
         }
     }
 
@@ -395,9 +401,10 @@ impl Agent {
 
     /// The server UUID, from mysqld or the data directory.
     pub fn uuid(&self) -> Option<Uuid> {
-        self.server()
-            .map(|server| server.uuid)
-            .or_else(|| self.stopped_data_dir().and_then(|data| data.uuid))
+        match &self.mysqld {
+            Mysqld::Running(Server { uuid, .. }) | Mysqld::Dying(uuid) => Some(*uuid),
+            Mysqld::Stopped { .. } | Mysqld::Starting => self.stopped_data_dir()?.uuid,
+        }
     }
 
     /// Whether the volume is empty, unreadable or has another server's data. A starting mysqld is
@@ -405,7 +412,9 @@ impl Agent {
     pub(crate) fn lacks_data_of(&self, uuid: Uuid) -> bool {
         match self.mysqld {
             Mysqld::Starting => false,
-            Mysqld::Stopped { .. } | Mysqld::Running(_) => self.uuid() != Some(uuid),
+            Mysqld::Stopped { .. } | Mysqld::Running(_) | Mysqld::Dying(_) => {
+                self.uuid() != Some(uuid)
+            }
         }
     }
 
@@ -418,7 +427,9 @@ impl Agent {
             } if *failed_starts >= FAILED_STARTS_MAX => {
                 Some(PromotionBlocker::StartFailed(message.clone()))
             }
-            Mysqld::Stopped { .. } | Mysqld::Starting | Mysqld::Running(_) => None,
+            Mysqld::Stopped { .. } | Mysqld::Starting | Mysqld::Running(_) | Mysqld::Dying(_) => {
+                None
+            }
         }
     }
 

@@ -14,6 +14,11 @@ pub enum Role {
 }
 
 impl Role {
+    /// Whether the replica Service selects this role.
+    pub(crate) fn receives_reads(self) -> bool {
+        self != Self::Primary
+    }
+
     /// Whether the primary Service selects this role.
     pub fn receives_writes(self) -> bool {
         match self {

@@ -118,6 +118,7 @@ fn can_be_fenced(observed: &Observed, member: &Member) -> bool {
     };
     match &agent.mysqld {
         Mysqld::Running(_) => true,
+        Mysqld::Dying(_) => false,
         Mysqld::Starting => agent.unchanged_milliseconds < observed.spec.silence_milliseconds,
         Mysqld::Stopped { .. } => agent.stopped_data_dir().is_some(),
     }

@@ -10,10 +10,11 @@ use crate::differences::is_marked;
 use crate::differences::repair::{is_protected, is_stuck};
 use crate::observed::{Agent, ClientAccess, Observed, RebuildPolicy, Seen, Server};
 use crate::reason::PodDeletionCause;
-use crate::record::{Epoch, Member, Ordinal, Record, TransitionPhase};
+use crate::record::{Epoch, Member, Ordinal, Record};
 use crate::replication::classified::Classified;
 use crate::replication::membership::is_acker_or_rejoining;
 use crate::replication::no_op_gtids::allowed_gtids;
+use crate::replication::promotion::{defers_applier, outgoing_primary};
 use crate::replication::replica_state::{ReplicaState, RollbackJustification};
 use crate::replication::semisync::{attached_ackers, has_received_all};
 use crate::requests::approval;
@@ -170,6 +171,7 @@ fn plan_replica(
                 source_uuid: primary.uuid,
                 within: allowed_gtids(observed, server),
                 acknowledge: may_connect_with_acks(observed, ordinal),
+                defer_applier: defers_applier(observed, ordinal),
             };
             steps.send(observed, ordinal, command);
         }
@@ -212,7 +214,7 @@ fn plan_replica(
             steps.send(observed, ordinal, AgentCommand::Admit { source_uuid });
         }
         // The old primary may still have the primary label (decision 0004).
-        ReplicaState::NeedsReadsEnabled if is_outgoing_primary(observed, ordinal) => {}
+        ReplicaState::NeedsReadsEnabled if outgoing_primary(observed) == Some(ordinal) => {}
         ReplicaState::NeedsReadsEnabled => steps.send(observed, ordinal, AgentCommand::ServeReads),
         ReplicaState::ErrantUnproven { .. } => disable_reads(observed, ordinal, steps),
         ReplicaState::NoPod
@@ -248,17 +250,6 @@ fn may_connect_with_acks(observed: &Observed, ordinal: Ordinal) -> bool {
             .is_some_and(|(member, agent)| {
                 agent.uuid() == Some(member.uuid) && agent.incarnation == member.incarnation
             })
-}
-
-/// Whether this is the old primary of a promotion in progress, which must reject logins.
-fn is_outgoing_primary(observed: &Observed, ordinal: Ordinal) -> bool {
-    observed
-        .record
-        .transition
-        .as_ref()
-        .is_some_and(|transition| {
-            transition.step == TransitionPhase::Promoting && transition.from == Some(ordinal)
-        })
 }
 
 /// Takes an instance with unproven errant transactions offline, leaving its data intact (re-4).

@@ -11,6 +11,7 @@ use crate::record::{
 };
 use crate::replication::classified::Classified;
 use crate::replication::primary_health::{has_login_deadlock, unreplicated_commits_reason};
+use crate::replication::promotion::{can_members_enable_writes, ends_shortly};
 use crate::replication::replica_state::{RESTART_AFTER_MILLISECONDS, ReplicaState};
 use crate::replication::semisync::{
     active_ackers, attached_ackers, desired_acks, has_received_all, is_any_replica_connecting,
@@ -19,7 +20,7 @@ use crate::replication::semisync::{
 use crate::replication::uuid_renewal::{UuidRenewalStep, uuid_renewal_step};
 use crate::replication::{demotion, standby};
 use crate::requests::approval;
-use crate::waits::{REJOIN_DELAY_MILLISECONDS, may_serve_reads_early, should_fall_back_to_async};
+use crate::waits::{may_serve_reads_early, should_fall_back_to_async};
 
 /// Restarts the recorded primary in place (re-1).
 pub(super) fn resume(observed: &Classified<'_>) -> PlanBuilder {
@@ -37,7 +38,7 @@ pub(super) fn resume(observed: &Classified<'_>) -> PlanBuilder {
             steps.send(observed, primary.ordinal, AgentCommand::Resume);
             steps.extend(start_members(observed));
         }
-        Mysqld::Stopped { .. } | Mysqld::Starting | Mysqld::Running(_) => {
+        Mysqld::Stopped { .. } | Mysqld::Starting | Mysqld::Running(_) | Mysqld::Dying(_) => {
             steps.extend(start_members(observed));
         }
     }
@@ -142,8 +143,8 @@ fn prepare_for_writes(
             k: record.k,
         };
         steps.send(observed, primary.ordinal, promote);
-        if members_suffice && server.access == ClientAccess::Reads {
-            // A primary that rejects logins can be labeled before it accepts writes.
+        if ends_shortly(observed) && server.access == ClientAccess::Reads {
+            // The Service can lead to a primary that rejects logins before it accepts writes.
             steps.send(observed, primary.ordinal, AgentCommand::CloseReads);
         }
         // Replicas may attach meanwhile, because promotion logs no transaction. A writable
@@ -189,20 +190,6 @@ fn record_for_blocked_replicas(observed: &Observed) -> Option<Record> {
     record_findings(observed)
         .or_else(|| approval::record_approved_trust(observed))
         .or_else(|| join::record_approved_rebuild(observed))
-}
-
-/// Whether the members are expected to acknowledge shortly. Other instances then rejoin after the
-/// promotion, because each pass waits for its slowest command.
-fn can_members_enable_writes(observed: &Observed) -> bool {
-    let record = &observed.record;
-    let members = record
-        .ackers
-        .iter()
-        .filter_map(|it| observed.server(it.ordinal));
-    let complete = members.filter(|server| server.received().contains(&record.watermark));
-    record.k > 0
-        && complete.count() >= record.k as usize
-        && observed.waits.unwritable_milliseconds < REJOIN_DELAY_MILLISECONDS
 }
 
 fn is_rejoin_step(record: &Record, action: &Action) -> bool {

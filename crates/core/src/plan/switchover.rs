@@ -99,6 +99,7 @@ pub(super) fn plan(observed: &Classified<'_>) -> PlanBuilder {
             return steps;
         }
         PrimaryState::Down { clean: true }
+        | PrimaryState::Dying
         | PrimaryState::DataGone
         | PrimaryState::Unreachable { .. }
         | PrimaryState::Unresponsive { .. } => {

@@ -8,6 +8,7 @@ use crate::replication::replica_state::ReplicaState;
 pub enum TransientState {
     Job(String),
     Starting,
+    Exiting,
     VolumeLocked,
     AwaitingPrimary,
     NoPrimary,

@@ -77,7 +77,7 @@ fn member_loss(observed: &Observed, member: &Member) -> Option<MemberLoss> {
             Mysqld::Stopped { .. },
             Volume::Empty | Volume::PartialInitialize | Volume::PartialClone,
         ) => true,
-        (Mysqld::Starting, _)
+        (Mysqld::Starting | Mysqld::Dying(_), _)
         | (Mysqld::Stopped { .. }, Volume::Locked | Volume::Unreadable(_)) => false,
     };
     if data_is_gone {

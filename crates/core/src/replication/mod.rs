@@ -14,6 +14,7 @@ pub mod election;
 pub(crate) mod membership;
 pub(crate) mod no_op_gtids;
 pub mod primary_health;
+pub(crate) mod promotion;
 pub(crate) mod read_lag;
 pub mod replica_state;
 pub(crate) mod roles;

@@ -2,21 +2,24 @@
 //! restart. It distinguishes three links: operator to agent, agent to mysqld, and replica to
 //! primary.
 
+use crate::differences::marking::record_findings;
 use crate::observed::{
     Agent, Mysqld, Observed, ReceiverState, ReplicationErrorKind, Seen, Server, Volume,
 };
 use crate::reason::{ContactFailure, FailoverBlocker, PrimaryFailure, ResumeBlocker};
-use crate::record::{Member, Ordinal};
+use crate::record::{Epoch, Member, Ordinal};
 use crate::replication::clean_shutdown::was_clean_shutdown;
 use crate::replication::no_op_gtids::required_gtids;
 use crate::replication::semisync::{
     attached_ackers, epoch_has_no_acked_commits, fencing_quorum, intact_member_agent,
     replica_ordinals, verify_replica,
 };
-use crate::replication::slow_failover::{isolated_primary_failure, slow_start_failure};
+use crate::replication::slow_failover::{
+    is_failover_slow, isolated_primary_failure, lacks_sound_candidate, slow_start_failure,
+};
 use crate::replication::stale_volume::stale_volume_reason;
 use crate::storage::disk_space::DiskSpace;
-use crate::waits::DISK_FULL_FAILOVER_MILLISECONDS;
+use crate::waits::{DISK_FULL_FAILOVER_MILLISECONDS, UNRESPONSIVE_THRESHOLD_MILLISECONDS};
 
 /// The observed state of the recorded primary.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,6 +34,8 @@ pub enum PrimaryState {
         /// The binlog ends with a Stop event.
         clean: bool,
     },
+    /// mysqld has ended without a shutdown, but cannot be restarted until the kernel has freed it.
+    Dying,
     /// mysqld is running but does not respond.
     Unresponsive {
         /// The time since the last response.
@@ -68,13 +73,19 @@ pub fn classify_primary(observed: &Observed, primary: &Member) -> PrimaryState {
         }
     };
     match &agent.mysqld {
-        Mysqld::Running(server) if server.uuid != primary.uuid => PrimaryState::DataGone,
-        Mysqld::Running(_) if observed.is_unresponsive(primary.ordinal) => {
+        Mysqld::Running(Server { uuid, .. }) | Mysqld::Dying(uuid) if *uuid != primary.uuid => {
+            PrimaryState::DataGone
+        }
+        // A thread that waits for a failed disk can keep the process from ever ending.
+        Mysqld::Running(_) | Mysqld::Dying(_)
+            if agent.unresponsive_milliseconds >= observed.spec.silence_milliseconds =>
+        {
             PrimaryState::Unresponsive {
                 milliseconds: agent.unresponsive_milliseconds,
             }
         }
         Mysqld::Running(_) => PrimaryState::Responding,
+        Mysqld::Dying(_) => PrimaryState::Dying,
         Mysqld::Starting => PrimaryState::Starting,
         Mysqld::Stopped { .. } => classify_stopped_primary(agent, primary),
     }
@@ -127,6 +138,11 @@ pub fn detect_failure(observed: &Observed, primary: &Member) -> FailureVerdict {
             slow_start_failure(observed).map_or(FailureVerdict::None, FailureVerdict::Confirmed)
         }
         PrimaryState::Down { .. } => FailureVerdict::Confirmed(PrimaryFailure::MysqldExited),
+        PrimaryState::Dying if has_sound_successor(observed) && !is_failover_slow(observed) => {
+            FailureVerdict::Confirmed(PrimaryFailure::MysqldExited)
+        }
+        // A restart in place may be the better remedy, and that is decided from the volume.
+        PrimaryState::Dying => FailureVerdict::Unconfirmed(PrimaryFailure::MysqldExited),
         PrimaryState::DataGone => FailureVerdict::Confirmed(PrimaryFailure::DataLost(primary.uuid)),
         PrimaryState::Unresponsive { .. } => {
             confirm_with_replicas(observed, PrimaryFailure::Unresponsive)
@@ -149,9 +165,28 @@ pub fn detect_failure(observed: &Observed, primary: &Member) -> FailureVerdict {
     }
 }
 
-/// Whether the kubelet reports a kill of the agent together with mysqld, as in an OOM kill on
-/// cgroup v2. A Pod's status can be stale, so no member may still be connected to the primary.
-/// If no failover is possible, the restart of the container is the remedy and gets the usual time.
+/// Whether a failover is possible, and no restart of the primary would be preferred for its rows.
+fn has_sound_successor(observed: &Observed) -> bool {
+    check_failover_possible(observed).is_ok()
+        && !lacks_sound_candidate(observed)
+        && record_findings(observed).is_none()
+}
+
+/// Whether an agent that closed its state stream after this report, and whose port now refuses
+/// connections, was killed together with mysqld. It reports SIGTERM and the start of any shutdown
+/// at once, and as PID 1 it takes mysqld with it. A kill that overtakes such a report is
+/// indistinguishable from a plain kill for the kubelet too.
+pub fn ended_without_shutdown(last: &Agent, epoch: Epoch) -> bool {
+    matches!(last.mysqld, Mysqld::Running(_) | Mysqld::Dying(_))
+        && !last.terminating
+        && last.orderly_stop.is_none()
+        && !last.not_strict.contains(&epoch)
+        && last.unresponsive_milliseconds < UNRESPONSIVE_THRESHOLD_MILLISECONDS
+}
+
+/// Whether the agent was killed together with mysqld, as in an OOM kill on cgroup v2. The evidence
+/// can be stale or come from a packet filter, so no member may still be connected to the primary.
+/// Without a sound successor, the restart of the container is the remedy and gets the usual time.
 fn is_container_killed(observed: &Observed, primary: &Member) -> bool {
     let instance = observed.instances.get(&primary.ordinal);
     let pod = instance.and_then(|instance| instance.pod.present());
@@ -161,7 +196,7 @@ fn is_container_killed(observed: &Observed, primary: &Member) -> bool {
     };
     pod.is_some_and(|pod| pod.killed)
         && !observed.record.ackers.iter().any(is_connected)
-        && check_failover_possible(observed).is_ok()
+        && has_sound_successor(observed)
 }
 
 /// Treats a primary with a full volume as failed if the switchover has timed out and a member has

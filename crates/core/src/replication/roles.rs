@@ -4,10 +4,9 @@
 //! second (`minSyncPeriod`). To keep that second out of the write downtime:
 //!
 //! - A primary keeps its label while it rejects logins or its container is killed, until it serves
-//!   again or its successor is labeled.
-//! - A replica keeps its label for `silenceSeconds` after losing its source.
-//! - The successor is labeled before it accepts writes.
-//! - It stops receiving read traffic one pass later, so that the primary Service changes first.
+//!   again or its successor is labeled. An unreachable one keeps it for a second of the failover.
+//! - A replica keeps its label for a second more than `silenceSeconds` after losing its source.
+//! - The primary label moves after the pin, and changes of the replica Service come after both.
 
 use gtid::Uuid;
 
@@ -15,29 +14,50 @@ use crate::action::Action;
 use crate::observed::{ClientAccess, Instance, Observed, ReceiverState, Role, Seen, Server};
 use crate::record::{Ordinal, Transition, TransitionPhase, Version};
 use crate::replication::read_lag::{is_excluded_for_lag, is_excluded_for_mark};
+use crate::replication::routing::{SWAP_MILLISECONDS, awaits_pin, is_swap_imminent};
 use crate::requests::manual_fence;
 use crate::waits::may_serve_reads_early;
 
-/// The label changes to make. An empty record changes none, because it may have been lost (R4).
+/// The label changes to make now.
 pub(crate) fn label_changes(observed: &Observed) -> Vec<Action> {
-    if observed.record.version == Version(0) {
-        return Vec::new();
-    }
-    observed
-        .instances
-        .iter()
-        .filter_map(|(ordinal, instance)| {
-            let current = instance.pod.present()?.role;
-            let role = match (current, desired_role(observed, *ordinal, instance, current)) {
+    wrong_labels(observed)
+        .filter(|change| !is_postponed(observed, change))
+        .map(|LabelChange { ordinal, to, .. }| Action::SetRoleLabel { ordinal, role: to })
+        .collect()
+}
+
+struct LabelChange {
+    ordinal: Ordinal,
+    from: Option<Role>,
+    to: Option<Role>,
+}
+
+/// An empty record changes no label, because it may have been lost (R4).
+fn wrong_labels(observed: &Observed) -> impl Iterator<Item = LabelChange> {
+    let instances = observed.instances.iter();
+    instances
+        .filter(|_| observed.record.version != Version(0))
+        .filter_map(|(&ordinal, instance)| {
+            let from = instance.pod.present()?.role;
+            let to = match (from, desired_role(observed, ordinal, instance, from)) {
                 (Some(Role::Replica), Some(Role::Primary)) => Some(Role::Promoted),
                 (_, role) => role,
             };
-            (current != role).then_some(Action::SetRoleLabel {
-                ordinal: *ordinal,
-                role,
-            })
+            (from != to).then_some(LabelChange { ordinal, from, to })
         })
-        .collect()
+}
+
+/// Whether the change would get ahead of the primary Service's. A replica that cannot serve reads
+/// leaves its Service regardless.
+fn is_postponed(observed: &Observed, &LabelChange { ordinal, from, to }: &LabelChange) -> bool {
+    let changes =
+        |receives: fn(Role) -> bool| from.is_some_and(receives) != to.is_some_and(receives);
+    let is_harmless = observed.record.primary_ordinal() == Some(ordinal)
+        || observed
+            .server(ordinal)
+            .is_some_and(|it| it.access == ClientAccess::Reads && it.filtered.is_none());
+    (changes(Role::receives_writes) && awaits_pin(observed))
+        || (changes(Role::receives_reads) && is_harmless && is_swap_imminent(observed))
 }
 
 /// Whether the instance has a Pod that the primary Service should select.
@@ -51,26 +71,12 @@ pub(crate) fn needs_primary_label(observed: &Observed, ordinal: Ordinal) -> bool
 
 /// The first instance with an incorrect role label.
 pub(crate) fn first_mislabeled(observed: &Observed) -> Option<Ordinal> {
-    label_changes(observed)
-        .into_iter()
-        .find_map(|action| match action {
-            Action::SetRoleLabel { ordinal, .. } => Some(ordinal),
-            Action::WriteRecord(_)
-            | Action::SendCommand { .. }
-            | Action::PinPrimaryService { .. }
-            | Action::SetFallbackEndpoint { .. }
-            | Action::CreateInstance { .. }
-            | Action::DeletePod { .. }
-            | Action::PreparePvc { .. }
-            | Action::DeletePreparedPvc { .. }
-            | Action::RetainPvc { .. }
-            | Action::ReusePvc { .. }
-            | Action::DeletePvc(_) => None,
-        })
+    wrong_labels(observed).next().map(|change| change.ordinal)
 }
 
 /// The desired label. An unreachable instance may still serve clients, so it keeps its label unless
-/// the record contradicts it. A replica keeps it for `silenceSeconds`.
+/// the record contradicts it. A replica keeps it for `silenceSeconds`, and for as long as no agent
+/// answers, because the fault is then more likely the operator's.
 fn desired_role(
     observed: &Observed,
     ordinal: Ordinal,
@@ -100,7 +106,7 @@ fn desired_role(
         None => None,
         Some(Role::Primary | Role::Promoted) => {
             let is_killed = instance.pod.present().is_some_and(|pod| pod.killed);
-            let keeps = if is_killed {
+            let keeps = if is_killed || is_swap_imminent(observed) {
                 keeps_primary_label(observed, ordinal)
             } else {
                 is_primary && !observed.record.is_replacing_primary()
@@ -109,7 +115,9 @@ fn desired_role(
         }
         Some(Role::Replica) => {
             let brief = failure.milliseconds < observed.spec.silence_milliseconds;
-            (!is_primary && brief && !manual_fence::is_active(observed, ordinal))
+            let mut agents = observed.instances.values().map(|it| &it.agent);
+            let is_cut_off = agents.all(|it| it.present().is_none());
+            (!is_primary && (brief || is_cut_off) && !manual_fence::is_active(observed, ordinal))
                 .then_some(Role::Replica)
         }
     }
@@ -202,7 +210,8 @@ fn serves_reads(observed: &Observed, ordinal: Ordinal, server: &Server) -> bool 
 }
 
 /// Whether a labeled replica is reconnecting to a primary that it reached within `silenceSeconds`.
-/// A replica can report a crash before the primary's own agent does.
+/// A replica can report a crash before the primary's own agent does. The added second lets a
+/// failover begin, for which the other members' silences must also have reached that length.
 fn has_just_lost_source(observed: &Observed, ordinal: Ordinal, primary: Uuid) -> bool {
     let pod = observed
         .instances
@@ -218,5 +227,6 @@ fn has_just_lost_source(observed: &Observed, ordinal: Ordinal, primary: Uuid) ->
         && replication.is_some_and(|replication| {
             replication.source == Some(primary) && replication.receiver == ReceiverState::Connecting
         })
-        && silence.is_some_and(|silence| silence < observed.spec.silence_milliseconds)
+        && silence
+            .is_some_and(|silence| silence < observed.spec.silence_milliseconds + SWAP_MILLISECONDS)
 }

@@ -31,7 +31,7 @@ pub(crate) fn uuid_renewal_step(observed: &Observed) -> Option<UuidRenewalStep> 
         return None;
     }
     let agent = observed.agent(primary.ordinal)?;
-    if matches!(agent.mysqld, Mysqld::Starting) {
+    if matches!(agent.mysqld, Mysqld::Starting | Mysqld::Dying(_)) {
         return Some(UuidRenewalStep::Wait);
     }
     let is_same_data = agent
@@ -50,7 +50,7 @@ pub(crate) fn uuid_renewal_step(observed: &Observed) -> Option<UuidRenewalStep> 
         }
         (Mysqld::Stopped { .. }, Some(uuid)) if uuid != primary.uuid => Some(UuidRenewalStep::Boot),
         (Mysqld::Stopped { .. }, Some(_) | None) => Some(UuidRenewalStep::Renew),
-        (Mysqld::Running(_), None) | (Mysqld::Starting, _) => None,
+        (Mysqld::Running(_), None) | (Mysqld::Starting | Mysqld::Dying(_), _) => None,
     }
 }
 

@@ -396,6 +396,7 @@ fn judge_promoting(observed: &Classified<'_>) -> Option<Diagnosis> {
         }
         // The new primary has failed too, so normal failure detection applies.
         PrimaryState::Down { .. }
+        | PrimaryState::Dying
         | PrimaryState::Unresponsive { .. }
         | PrimaryState::Unreachable { .. }
         | PrimaryState::DataGone => None,
@@ -498,6 +499,6 @@ fn failed_start_details(observed: &Observed, member: &Member) -> Option<Instance
             });
             Some(InstanceReason::State(member.ordinal, state))
         }
-        Mysqld::Stopped { .. } | Mysqld::Starting | Mysqld::Running(_) => None,
+        Mysqld::Stopped { .. } | Mysqld::Starting | Mysqld::Running(_) | Mysqld::Dying(_) => None,
     }
 }

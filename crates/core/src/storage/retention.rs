@@ -63,7 +63,9 @@ fn check_primary_has_volume_data(
         return Err(PvcDeletionBlocker::Unreachable);
     };
     let data = match (&agent.mysqld, &agent.volume) {
-        (Mysqld::Starting | Mysqld::Running(_), _) => return Err(PvcDeletionBlocker::Running),
+        (Mysqld::Starting | Mysqld::Running(_) | Mysqld::Dying(_), _) => {
+            return Err(PvcDeletionBlocker::Running);
+        }
         (Mysqld::Stopped { .. }, Volume::Locked) => {
             return Err(PvcDeletionBlocker::Locked);
         }

@@ -14,7 +14,10 @@ use crate::replication::membership::REMOVAL_TIMEOUT_MILLISECONDS;
 use crate::replication::replica_state::{
     COMPARISON_DELAY_MILLISECONDS, RESTART_AFTER_MILLISECONDS,
 };
-use crate::replication::routing::{FALLBACK_DELAY_MILLISECONDS, MISROUTED_AFTER_MILLISECONDS};
+use crate::replication::routing::{
+    FALLBACK_DELAY_MILLISECONDS, MISROUTED_AFTER_MILLISECONDS, SWAP_MILLISECONDS,
+    UNPIN_DELAY_MILLISECONDS,
+};
 use crate::replication::slow_failover::{
     ORDERLY_OVERTAKE_MILLISECONDS, OVERTAKE_MILLISECONDS, RECONNECT_TIMEOUT_MILLISECONDS,
 };
@@ -28,7 +31,7 @@ pub const UNRESPONSIVE_THRESHOLD_MILLISECONDS: u64 = 1_000;
 const SAMPLE_INTERVAL_MILLISECONDS: u64 = 250;
 
 /// Every fixed timeout that a decision compares a timer with.
-const TIMEOUTS: [u64; 22] = [
+const TIMEOUTS: [u64; 24] = [
     APPLIER_RETRY_END_MILLISECONDS,
     APPLIER_RETRY_MILLISECONDS,
     CALM_MILLISECONDS,
@@ -49,7 +52,9 @@ const TIMEOUTS: [u64; 22] = [
     REMOVAL_TIMEOUT_MILLISECONDS,
     RESTART_AFTER_MILLISECONDS,
     SLOW_REPORT_DELAY_MILLISECONDS,
+    SWAP_MILLISECONDS,
     SWITCHOVER_RETRY_MILLISECONDS,
+    UNPIN_DELAY_MILLISECONDS,
     URGENT_APPLIER_RETRY_MILLISECONDS,
 ];
 
@@ -60,7 +65,10 @@ pub fn next_timeout_milliseconds(observed: &Observed) -> Option<u64> {
     let is_sampled = conditions.freeze_failed.is_some() || !conditions.stale_endpoints.is_empty();
     let silence = observed.spec.silence_milliseconds;
     let remaining = |elapsed: u64| {
-        let timeouts = TIMEOUTS.into_iter().chain([silence, 2 * silence]);
+        let timeouts =
+            TIMEOUTS
+                .into_iter()
+                .chain([silence, silence + SWAP_MILLISECONDS, 2 * silence]);
         let next = timeouts.filter(|timeout| *timeout > elapsed).min()?;
         Some(next - elapsed)
     };
@@ -81,6 +89,9 @@ fn wait_timers(observed: &Observed, conditions: &TimedConditions) -> Vec<u64> {
         (conditions.unwritable, waits.unwritable_milliseconds),
         (conditions.disk_full, waits.disk_full_milliseconds),
         (conditions.misrouted.is_some(), waits.misrouted_milliseconds),
+        (conditions.mislabeled, waits.mislabeled_milliseconds),
+        (conditions.redundant_pin, waits.redundant_pin_milliseconds),
+        (conditions.moving_primary, waits.moving_primary_milliseconds),
         (conditions.frozen.is_some(), waits.frozen_milliseconds),
         (conditions.overtaken.is_some(), waits.overtaken_milliseconds),
     ] {

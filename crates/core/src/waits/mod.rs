@@ -13,7 +13,9 @@ use crate::observed::{
 use crate::record::Ordinal;
 use crate::replication::classified::Classified;
 use crate::replication::primary_health::{PrimaryState, classify_primary};
-use crate::replication::routing::{is_misrouted, routes_writes_to};
+use crate::replication::routing::{
+    is_mislabeled, is_misrouted, is_moving_primary, is_pin_redundant, routes_writes_to,
+};
 use crate::replication::semisync::{
     active_ackers, awaits_initial_acks, has_received_all, is_newly_restored, required_acks,
 };
@@ -69,6 +71,7 @@ pub const REJOIN_DELAY_MILLISECONDS: u64 = 1_000;
 
 /// The timed conditions that currently hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct TimedConditions {
     /// The primary responds, but too few members are attached or, before writes are enabled, caught
     /// up.
@@ -79,6 +82,12 @@ pub struct TimedConditions {
     pub disk_full: bool,
     /// The primary, if the selector or the Kubernetes-managed endpoints of its Service are wrong.
     pub misrouted: Option<Ordinal>,
+    /// The role labels would not select exactly the writable primary.
+    pub mislabeled: bool,
+    /// The primary Service is pinned although the role labels are correct.
+    pub redundant_pin: bool,
+    /// The members are being fenced or a new primary is being promoted.
+    pub moving_primary: bool,
     /// The members that are lagging.
     pub lagging: BTreeSet<Ordinal>,
     /// The instances with high fsync latency.
@@ -102,6 +111,9 @@ pub struct WaitTimers {
     unwritable: Option<u64>,
     disk_full: Option<u64>,
     misrouted: Option<u64>,
+    mislabeled: Option<u64>,
+    redundant_pin: Option<u64>,
+    moving_primary: Option<u64>,
     lagging: BTreeMap<Ordinal, u64>,
     slow: BTreeMap<Ordinal, u64>,
     applier_stopped: BTreeMap<Ordinal, u64>,
@@ -123,6 +135,9 @@ impl WaitTimers {
             unwritable,
             disk_full,
             misrouted,
+            mislabeled,
+            redundant_pin,
+            moving_primary,
             lagging,
             slow,
             applier_stopped,
@@ -138,6 +153,9 @@ impl WaitTimers {
         self.frozen = frozen.map(|_| self.frozen.unwrap_or(now));
         self.overtaken = overtaken.map(|_| self.overtaken.unwrap_or(now));
         self.misrouted = misrouted.map(|_| self.misrouted.unwrap_or(now));
+        self.mislabeled = mislabeled.then(|| self.mislabeled.unwrap_or(now));
+        self.redundant_pin = redundant_pin.then(|| self.redundant_pin.unwrap_or(now));
+        self.moving_primary = moving_primary.then(|| self.moving_primary.unwrap_or(now));
         let since = |all: &BTreeMap<Ordinal, u64>, active: BTreeSet<Ordinal>| {
             active
                 .into_iter()
@@ -183,6 +201,9 @@ impl WaitTimers {
             unwritable_milliseconds: self.unwritable.map_or(0, until_now),
             disk_full_milliseconds: self.disk_full.map_or(0, until_now),
             misrouted_milliseconds: self.misrouted.map_or(0, until_now),
+            mislabeled_milliseconds: self.mislabeled.map_or(0, until_now),
+            redundant_pin_milliseconds: self.redundant_pin.map_or(0, until_now),
+            moving_primary_milliseconds: self.moving_primary.map_or(0, until_now),
             lagging_milliseconds: all(&self.lagging),
             slow_milliseconds: all(&self.slow),
             applier_stopped_milliseconds: all(&self.applier_stopped),
@@ -206,6 +227,9 @@ pub fn timed_conditions(observed: &Observed) -> TimedConditions {
         unwritable: false,
         disk_full: false,
         misrouted: record.primary_ordinal().filter(|_| is_misrouted(observed)),
+        mislabeled: is_mislabeled(observed),
+        redundant_pin: is_pin_redundant(observed),
+        moving_primary: is_moving_primary(observed),
         lagging: BTreeSet::new(),
         slow: BTreeSet::new(),
         applier_stopped: BTreeSet::new(),

@@ -2,6 +2,7 @@
 //!
 //! Frames and command replies both update the same `AgentStateCache`.
 
+use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -17,7 +18,8 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 use wire::{CommandRequest, CommandResponse, HostAddresses, WatchFrame};
 
-use super::state_cache::{AgentSnapshot, AgentStateCache, StateChange};
+use super::clock::ListeningClock;
+use super::state_cache::{AgentSnapshot, AgentStateCache, Disconnection, StateChange};
 use super::{ConnectionPacer, PassTrigger};
 use crate::k8s::lock;
 
@@ -59,6 +61,16 @@ impl AgentConnector {
     fn stream_timeout(&self) -> Duration {
         self.heartbeat + HEARTBEAT_GRACE_PERIOD
     }
+
+    async fn connect(&self, address: &AgentAddress) -> Result<Connection, DialError> {
+        let tls = self.tls.borrow().clone();
+        let connecting =
+            dial::connect_without_timeout(&*self.dialer, address.socket, &address.server_name, tls);
+        let connected = self.pacer.clock.timeout(dial::CONNECT_TIMEOUT, connecting);
+        connected
+            .await
+            .unwrap_or(Err(DialError::Timeout(address.socket)))
+    }
 }
 
 /// A connection to an agent, closed on drop.
@@ -86,6 +98,7 @@ impl AgentLink {
             cache: Mutex::new(AgentStateCache::new(
                 Instant::now(),
                 connector.stream_timeout(),
+                connector.pacer.clock.clone(),
             )),
             reservation: Mutex::default(),
             connection: Mutex::new(None),
@@ -173,9 +186,14 @@ async fn watch_with_reconnect(
     let mut backoff = Backoff::new(MIN_RECONNECT_BACKOFF, MAX_RECONNECT_BACKOFF);
     let mut has_timed_out = false;
     loop {
-        let dialer = &*connector.dialer;
-        let tls = connector.tls.borrow().clone();
-        let connecting = dial::connect(dialer, address.socket, &address.server_name, tls);
+        // An agent that timed out has had its chance, so its wait for a slot counts as silence.
+        if !has_timed_out {
+            lock(&shared.cache).pause_silence(Instant::now());
+        }
+        let connecting = async {
+            lock(&shared.cache).resume_silence(Instant::now());
+            connector.connect(&address).await
+        };
         let connected = connector
             .pacer
             .run(has_timed_out, Box::pin(connecting))
@@ -186,6 +204,7 @@ async fn watch_with_reconnect(
             Err(error) => Err(error),
         };
         *lock(&shared.connection) = None;
+        let kind = classify_disconnection(&result);
         let why = match result {
             Ok(()) => "watch stream ended".to_owned(),
             Err(error) => error.to_string(),
@@ -195,14 +214,28 @@ async fn watch_with_reconnect(
             why,
             "agent watch stream is disconnected"
         );
-        let change = lock(&shared.cache).mark_disconnected(why);
+        let change = lock(&shared.cache).mark_disconnected(why, kind);
         trigger.on_state_change(change);
+        if change == StateChange::PrimaryLost && kind == Disconnection::Closed {
+            // A refused connection shows at once that the container has ended.
+            continue;
+        }
         let delay = if lock(&shared.cache).since_last_frame(Instant::now()) > LONG_OUTAGE {
             LONG_OUTAGE_RECONNECT_INTERVAL
         } else {
             backoff.next_delay()
         };
         tokio::time::sleep(delay).await;
+    }
+}
+
+fn classify_disconnection(result: &Result<(), DialError>) -> Disconnection {
+    match result {
+        Err(DialError::Connect { source, .. }) if source.kind() == ErrorKind::ConnectionRefused => {
+            Disconnection::Refused
+        }
+        Ok(()) | Err(DialError::Http(_)) => Disconnection::Closed,
+        Err(_) => Disconnection::Other,
     }
 }
 
@@ -217,7 +250,9 @@ async fn watch(
     let timeout = connector.stream_timeout();
     let heartbeat = connector.heartbeat.as_millis();
     let path = format!("{}?{parameter}={heartbeat}", wire::PATH_WATCH);
-    let body = tokio::time::timeout(timeout, connection.get(&path))
+    let clock = &connector.pacer.clock;
+    let body = clock
+        .timeout(timeout, connection.get(&path))
         .await
         .unwrap_or(Err(DialError::StreamTimeout(timeout)))?;
     let _close_guard = connection.closed.clone().drop_guard();
@@ -240,7 +275,7 @@ async fn watch(
     );
     *lock(&shared.connection) = Some(connection);
     let _connected = trigger.track_connection();
-    read_frames(body, timeout, |frame, reservation| {
+    read_frames(body, clock, timeout, |frame, reservation| {
         backoff.reset();
         lock(&shared.reservation).cover(reservation);
         let change = lock(&shared.cache).apply_frame(frame, Instant::now());
@@ -287,13 +322,13 @@ fn spawn_sender<T: Clone + Serialize + Send + Sync + 'static>(
 
 async fn read_frames(
     mut body: Incoming,
+    clock: &ListeningClock,
     timeout: Duration,
     mut on_frame: impl FnMut(WatchFrame, Reservation),
 ) -> Result<(), DialError> {
     let mut lines = LineBuffer::default();
     loop {
-        let next = tokio::time::timeout(timeout, body.frame());
-        let Ok(next) = next.await else {
+        let Some(next) = clock.timeout(timeout, body.frame()).await else {
             return Err(DialError::StreamTimeout(timeout));
         };
         let Some(part) = next else { return Ok(()) };

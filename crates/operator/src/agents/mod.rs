@@ -2,6 +2,7 @@
 //!
 //! The operator initiates every connection and checks that it is the leader before each command.
 
+mod clock;
 mod identity;
 mod link;
 mod pacing;
@@ -29,6 +30,7 @@ use crate::k8s::budget::{Priority, PriorityHandle};
 use crate::model::cluster_ca::ClusterCa;
 use crate::pki::PkiError;
 
+pub use clock::ListeningClock;
 use identity::ClientIdentity;
 pub(crate) use identity::operator_tls_config;
 pub use link::AgentAddress;
@@ -136,7 +138,7 @@ pub struct AgentPool {
     harmless_objects: watch::Sender<Option<Vec<String>>>,
     comparison: watch::Sender<Option<wire::comparison::Settings>>,
     application: watch::Sender<Option<wire::application::Settings>>,
-    /// Instances without a link count as unreachable since this time.
+    /// Instances without a link count as unreachable since this reading of the pacer's clock.
     created_at: Instant,
 }
 
@@ -153,12 +155,12 @@ impl AgentPool {
             trigger,
             term,
             dialer,
+            created_at: pacer.clock.at(Instant::now()),
             pacer,
             hosts: watch::Sender::default(),
             harmless_objects: watch::Sender::default(),
             comparison: watch::Sender::default(),
             application: watch::Sender::default(),
-            created_at: Instant::now(),
         }
     }
 
@@ -253,6 +255,7 @@ impl AgentPool {
 
     /// How long instances without a link count as unreachable.
     pub(crate) fn milliseconds_without_link(&self, now: Instant) -> u64 {
+        let now = self.pacer.clock.at(now);
         saturating_millis(now.saturating_duration_since(self.created_at))
     }
 

@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use tokio::sync::Semaphore;
 
+use super::clock::ListeningClock;
+
 const CONCURRENT_ATTEMPTS: usize = 24;
 /// A slower attempt gives up its slot, because it probably waits for a failed node.
 const SLOT_DURATION: Duration = Duration::from_millis(200);
@@ -17,6 +19,7 @@ pub struct ConnectionPacer {
     regular: Arc<Semaphore>,
     /// For agents whose last attempt timed out, so that a failed zone does not delay the others.
     after_timeout: Arc<Semaphore>,
+    pub clock: ListeningClock,
 }
 
 impl Default for ConnectionPacer {
@@ -24,6 +27,7 @@ impl Default for ConnectionPacer {
         Self {
             regular: Arc::new(Semaphore::new(CONCURRENT_ATTEMPTS)),
             after_timeout: Arc::new(Semaphore::new(CONCURRENT_ATTEMPTS)),
+            clock: ListeningClock::default(),
         }
     }
 }
@@ -43,7 +47,7 @@ impl ConnectionPacer {
         };
         let slot = slots.acquire().await;
         let mut attempt = pin!(attempt);
-        if let Ok(result) = tokio::time::timeout(SLOT_DURATION, &mut attempt).await {
+        if let Some(result) = self.clock.timeout(SLOT_DURATION, &mut attempt).await {
             return result;
         }
         drop(slot);

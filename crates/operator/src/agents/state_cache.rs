@@ -1,6 +1,7 @@
 //! Caches the latest state of one agent and classifies changes to it.
 //!
-//! Durations are measured on the operator's monotonic clock.
+//! Durations are measured on the operator's monotonic clock. An agent's silence excludes the time in
+//! which the operator could not have heard it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,6 +15,8 @@ use wire::{
     AgentState, BinlogPosition, DiskUsage, MysqldState, ReplicationStatus, ServerState,
     VolumeState, WatchFrame,
 };
+
+use super::clock::ListeningClock;
 
 /// Time allowed for a new link to connect and receive its first frame.
 const FIRST_FRAME_GRACE_PERIOD: Duration = Duration::from_secs(3);
@@ -35,6 +38,23 @@ pub(super) struct AgentStateCache {
     disconnect_reason: Option<String>,
     /// The agent is unreachable after this long without a frame.
     stream_timeout: Duration,
+    clock: ListeningClock,
+    /// The silence before `listening_since`.
+    earlier_silence: Duration,
+    /// A reading of `clock`, or `None` while the link waits for a connection slot.
+    listening_since: Option<Instant>,
+    /// The agent closed the last stream, so no frame can be missing at its end.
+    was_closed_by_agent: bool,
+    /// The last connection attempt was refused.
+    is_refused: bool,
+}
+
+/// How a stream ended, or why none could be opened.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Disconnection {
+    Closed,
+    Refused,
+    Other,
 }
 
 /// The kind of a state change, which determines whether it triggers a pass.
@@ -57,11 +77,13 @@ pub enum AgentSnapshot {
     Reachable(Box<ReachableAgent>),
     /// The stream is disconnected or timed out.
     Unreachable {
-        /// Time since the last frame.
+        /// The silence since the last frame.
         milliseconds: u64,
         reason: String,
         /// The agent was last seen terminating, with a mysqld that still responded.
         is_shutdown_cut_short: bool,
+        /// The last report of an agent that then closed its stream and now refuses connections.
+        before_exit: Option<Box<ReachableAgent>>,
     },
 }
 
@@ -78,8 +100,13 @@ pub struct ReachableAgent {
 }
 
 impl AgentStateCache {
-    pub(super) fn new(now: Instant, stream_timeout: Duration) -> Self {
+    pub(super) fn new(now: Instant, stream_timeout: Duration, clock: ListeningClock) -> Self {
         Self {
+            earlier_silence: Duration::ZERO,
+            listening_since: Some(clock.at(now)),
+            clock,
+            was_closed_by_agent: false,
+            is_refused: false,
             stream_timeout,
             state: None,
             sequence: 0,
@@ -96,6 +123,8 @@ impl AgentStateCache {
     pub(super) fn apply_frame(&mut self, frame: WatchFrame, now: Instant) -> StateChange {
         let reconnected = self.disconnect_reason.take().is_some();
         self.last_frame_at = Some(now);
+        self.earlier_silence = Duration::ZERO;
+        self.listening_since = Some(self.clock.at(now));
         let crossed_threshold = crossed_unresponsive_threshold(
             self.unanswered_milliseconds,
             frame.unanswered_milliseconds,
@@ -135,8 +164,7 @@ impl AgentStateCache {
 
     /// Whether the link is new and still within the grace period for its first frame.
     pub(super) fn is_connecting(&self, now: Instant) -> bool {
-        self.last_frame_at.is_none()
-            && now.saturating_duration_since(self.created_at) < FIRST_FRAME_GRACE_PERIOD
+        self.last_frame_at.is_none() && self.silence(now) < FIRST_FRAME_GRACE_PERIOD
     }
 
     /// When the server was last known to accept writes. A write gap is measured from here.
@@ -152,12 +180,20 @@ impl AgentStateCache {
     }
 
     /// Records that the stream ended or could not be opened.
-    pub(super) fn mark_disconnected(&mut self, reason: String) -> StateChange {
+    pub(super) fn mark_disconnected(&mut self, reason: String, kind: Disconnection) -> StateChange {
         // The next stream may come from a restarted agent, which counts from zero.
         self.sequence = 0;
         let first = self.disconnect_reason.is_none();
         self.disconnect_reason = Some(reason);
-        match (first, self.state.as_ref().is_some_and(is_writable)) {
+        if first {
+            self.was_closed_by_agent = kind == Disconnection::Closed;
+        }
+        let was_refused = std::mem::replace(&mut self.is_refused, kind == Disconnection::Refused);
+        let has_exited = self.was_closed_by_agent && self.is_refused && !was_refused;
+        match (
+            first || has_exited,
+            self.state.as_ref().is_some_and(is_writable),
+        ) {
             (true, true) => StateChange::PrimaryLost,
             (true, false) => StateChange::Significant,
             (false, _) => StateChange::Insignificant,
@@ -169,6 +205,20 @@ impl AgentStateCache {
         now.saturating_duration_since(self.last_frame_at.unwrap_or(self.created_at))
     }
 
+    fn silence(&self, now: Instant) -> Duration {
+        let now = self.clock.at(now);
+        self.earlier_silence + now.saturating_duration_since(self.listening_since.unwrap_or(now))
+    }
+
+    pub(super) fn pause_silence(&mut self, now: Instant) {
+        self.earlier_silence = self.silence(now);
+        self.listening_since = None;
+    }
+
+    pub(super) fn resume_silence(&mut self, now: Instant) {
+        self.listening_since.get_or_insert(self.clock.at(now));
+    }
+
     fn is_terminating_with_mysqld(&self) -> bool {
         let terminating = self.state.as_ref().filter(|it| it.terminating);
         terminating.is_some_and(|it| matches!(it.mysqld, MysqldState::Running { .. }))
@@ -176,27 +226,33 @@ impl AgentStateCache {
     }
 
     pub(super) fn snapshot(&self, now: Instant) -> AgentSnapshot {
-        let since_last_frame = self.since_last_frame(now);
-        let unreachable = |reason: &str| AgentSnapshot::Unreachable {
-            milliseconds: saturating_millis(since_last_frame),
-            reason: reason.to_owned(),
-            is_shutdown_cut_short: self.is_terminating_with_mysqld(),
-        };
-        match (&self.state, &self.disconnect_reason) {
-            (_, Some(reason)) => unreachable(reason),
-            (None, None) => unreachable("no state received from the agent yet"),
-            (Some(_), None) if since_last_frame > self.stream_timeout => {
-                unreachable("watch stream timed out")
-            }
-            (Some(state), None) => AgentSnapshot::Reachable(Box::new(ReachableAgent {
+        let silence = self.silence(now);
+        let report = |state: &AgentState| {
+            Box::new(ReachableAgent {
                 state: state.clone(),
                 unchanged_milliseconds: saturating_millis(
                     now.saturating_duration_since(self.changed_at),
                 ),
-                frame_age_milliseconds: saturating_millis(since_last_frame),
+                frame_age_milliseconds: saturating_millis(self.since_last_frame(now)),
                 unanswered_milliseconds: self.unanswered_milliseconds,
                 source_silent_milliseconds: self.source_silent_milliseconds,
-            })),
+            })
+        };
+        let has_exited =
+            self.disconnect_reason.is_some() && self.was_closed_by_agent && self.is_refused;
+        let unreachable = |reason: &str| AgentSnapshot::Unreachable {
+            milliseconds: saturating_millis(silence),
+            reason: reason.to_owned(),
+            is_shutdown_cut_short: self.is_terminating_with_mysqld(),
+            before_exit: self.state.as_ref().filter(|_| has_exited).map(report),
+        };
+        match (&self.state, &self.disconnect_reason) {
+            (_, Some(reason)) => unreachable(reason),
+            (None, None) => unreachable("no state received from the agent yet"),
+            (Some(_), None) if silence > self.stream_timeout => {
+                unreachable("watch stream timed out")
+            }
+            (Some(state), None) => AgentSnapshot::Reachable(report(state)),
         }
     }
 }
@@ -230,11 +286,13 @@ fn crossed_unresponsive_threshold(before: u64, after: u64) -> bool {
 }
 
 fn is_writable(state: &AgentState) -> bool {
-    matches!(&state.mysqld, MysqldState::Running { server } if !server.read_only && !server.offline)
+    !state.dying
+        && matches!(&state.mysqld, MysqldState::Running { server } if !server.read_only && !server.offline)
 }
 
 fn classify_change(previous: &AgentState, state: &AgentState) -> StateChange {
-    if is_writable(previous) && !matches!(state.mysqld, MysqldState::Running { .. }) {
+    let has_ended = state.dying || !matches!(state.mysqld, MysqldState::Running { .. });
+    if is_writable(previous) && has_ended {
         return StateChange::PrimaryLost;
     }
     let renumbered = AgentState {
@@ -323,6 +381,10 @@ mod tests {
 
     const STREAM_TIMEOUT: Duration = Duration::from_secs(1);
 
+    fn new_cache(now: Instant) -> AgentStateCache {
+        AgentStateCache::new(now, STREAM_TIMEOUT, ListeningClock::default())
+    }
+
     fn state(sequence: u64, version: u64) -> AgentState {
         let state = serde_json::json!({
             "instance": "shop-0", "agent_version": "1", "cluster_uid": "c",
@@ -371,16 +433,59 @@ mod tests {
             last.state.as_mut().unwrap().terminating = terminating;
             last.unanswered_milliseconds = unanswered;
             let now = Instant::now();
-            let mut cache = AgentStateCache::new(now, STREAM_TIMEOUT);
+            let mut cache = new_cache(now);
             cache.apply_frame(last, now);
-            cache.mark_disconnected("closed".to_owned());
+            cache.mark_disconnected("closed".to_owned(), Disconnection::Closed);
             let lost = AgentSnapshot::Unreachable {
                 milliseconds: 0,
                 reason: "closed".to_owned(),
                 is_shutdown_cut_short: expected,
+                before_exit: None,
             };
             assert_eq!(cache.snapshot(now), lost);
         }
+    }
+
+    #[test]
+    fn an_agent_has_exited_only_if_it_closed_its_stream_and_refuses_connections() {
+        use Disconnection::{Closed, Other, Refused};
+        for (history, expected) in [
+            (&[Closed, Refused][..], true),
+            (&[Closed, Other, Refused], true),
+            (&[Closed], false),
+            (&[Closed, Refused, Other], false),
+            // A stream that timed out may have lost the report of a shutdown.
+            (&[Other, Closed, Refused], false),
+        ] {
+            let now = Instant::now();
+            let mut cache = new_cache(now);
+            cache.apply_frame(replica_frame(1, "", ""), now);
+            for kind in history {
+                cache.mark_disconnected(String::new(), *kind);
+            }
+            let AgentSnapshot::Unreachable { before_exit, .. } = cache.snapshot(now) else {
+                panic!("the agent is reachable");
+            };
+            assert_eq!(before_exit.is_some(), expected, "{history:?}");
+        }
+    }
+
+    #[test]
+    fn the_operators_own_delays_are_not_an_agents_silence() {
+        let start = Instant::now();
+        let after = |milliseconds| start + Duration::from_millis(milliseconds);
+        let mut cache = new_cache(start);
+        cache.clock.tick(start);
+        cache.apply_frame(frame(state(1, 7)), start);
+        let AgentSnapshot::Reachable(agent) = cache.snapshot(after(10_000)) else {
+            panic!("the agent is blamed for the operator's pause");
+        };
+        assert_eq!(agent.frame_age_milliseconds, 10_000);
+
+        let mut cache = new_cache(start);
+        cache.pause_silence(after(100));
+        cache.resume_silence(after(9_000));
+        assert_eq!(cache.silence(after(9_200)), Duration::from_millis(300));
     }
 
     #[test]
@@ -388,7 +493,7 @@ mod tests {
         let a = "0000000a-0000-0000-0000-000000000000";
         let b = "0000000b-0000-0000-0000-000000000000";
         let now = Instant::now();
-        let mut cache = AgentStateCache::new(now, STREAM_TIMEOUT);
+        let mut cache = new_cache(now);
         cache.apply_frame(
             replica_frame(1, &format!("{a}:1-8"), &format!("{a}:6-9")),
             now,
@@ -438,9 +543,14 @@ mod tests {
             if let MysqldState::Running { server } = &mut running.state.as_mut().unwrap().mysqld {
                 server.read_only = read_only;
             }
-            let mut cache = AgentStateCache::new(now, STREAM_TIMEOUT);
+            let mut cache = new_cache(now);
             cache.apply_frame(running, now);
-            assert_eq!(cache.clone().mark_disconnected(String::new()), expected);
+            assert_eq!(
+                cache
+                    .clone()
+                    .mark_disconnected(String::new(), Disconnection::Closed),
+                expected
+            );
             assert_eq!(cache.apply_frame(frame(state(2, 7)), now), expected);
         }
     }
@@ -449,7 +559,7 @@ mod tests {
     fn a_silent_primary_stops_the_comparison_timer() {
         let start = Instant::now();
         let ms = Duration::from_millis;
-        let mut primary = AgentStateCache::new(start, ms(2000));
+        let mut primary = AgentStateCache::new(start, ms(2000), ListeningClock::default());
         let mut replica = primary.clone();
         primary.apply_frame(frame(state(1, 7)), start);
         replica.apply_frame(replica_frame(1, "", ""), start + ms(100));
@@ -473,7 +583,7 @@ mod tests {
     #[test]
     fn ignores_out_of_order_state() {
         let now = Instant::now();
-        let mut cache = AgentStateCache::new(now, STREAM_TIMEOUT);
+        let mut cache = new_cache(now);
         cache.apply_frame(frame(state(7, 7)), now);
         assert_eq!(
             cache.apply_state(state(6, 6), now),
@@ -499,9 +609,9 @@ mod tests {
     #[test]
     fn reconnect_resets_sequence() {
         let now = Instant::now();
-        let mut cache = AgentStateCache::new(now, STREAM_TIMEOUT);
+        let mut cache = new_cache(now);
         cache.apply_frame(frame(state(7, 7)), now);
-        cache.mark_disconnected("connection closed".to_owned());
+        cache.mark_disconnected("connection closed".to_owned(), Disconnection::Closed);
         cache.apply_frame(frame(state(2, 5)), now);
         assert_eq!(cached_record_version(&cache), Some(5));
         assert_eq!(

@@ -10,6 +10,7 @@ mod note;
 mod reason;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -22,6 +23,7 @@ use tokio::sync::mpsc;
 use tracing::{Instrument, Span};
 
 use crate::k8s::api_error::is_namespace_terminating;
+use crate::k8s::lock;
 
 pub use reason::EventReason;
 
@@ -41,6 +43,9 @@ const POLICY: Policy = Policy {
 const QUEUE_CAPACITY: usize = 16_384;
 /// The number of namespaces whose events are published at a time.
 const CONCURRENT_NAMESPACES: usize = 4;
+/// A new cluster has many events with these reasons. Those within `MERGE_WINDOW` become one.
+const MERGED_REASONS: [EventReason; 2] = [EventReason::ObjectCreated, EventReason::InstanceCreated];
+const MERGE_WINDOW: Duration = Duration::from_secs(2);
 /// The API server's limit on `action`, less room for the suffix that identifies a series.
 const REASON_BYTES_MAX: usize = 100;
 
@@ -80,7 +85,13 @@ struct QueuedEvent {
 
 /// Queues events for publication. Cheap to clone.
 #[derive(Clone)]
-pub struct EventPublisher(mpsc::Sender<QueuedEvent>);
+pub struct EventPublisher {
+    queue: mpsc::Sender<QueuedEvent>,
+    merging: Arc<Mutex<BTreeMap<MergeKey, QueuedEvent>>>,
+}
+
+/// The UID of an object, and a reason.
+type MergeKey = (Option<String>, &'static str);
 
 impl EventPublisher {
     /// Returns the publisher and its background task, which the caller must run.
@@ -91,11 +102,16 @@ impl EventPublisher {
             instance: Some(instance),
         };
         let publisher = Publisher::new(client, reporter, POLICY);
-        (Self(sender), run_publisher(publisher, receiver))
+        let events = Self {
+            queue: sender,
+            merging: Arc::default(),
+        };
+        (events, run_publisher(publisher, receiver))
     }
 
     /// Queues an event about an object without blocking.
     pub fn publish(&self, regarding: &ObjectReference, cluster_event: ClusterEvent) {
+        let is_merged = MERGED_REASONS.contains(&cluster_event.reason);
         let queued = QueuedEvent {
             regarding: regarding.clone(),
             event: PendingEvent {
@@ -106,7 +122,34 @@ impl EventPublisher {
             },
             span: Span::current(),
         };
-        if let Err(error) = self.0.try_send(queued) {
+        if is_merged {
+            self.merge(queued);
+        } else {
+            self.enqueue(queued);
+        }
+    }
+
+    fn merge(&self, queued: QueuedEvent) {
+        let key = (queued.regarding.uid.clone(), queued.event.reason);
+        let mut merging = lock(&self.merging);
+        if let Some(QueuedEvent { event, .. }) = merging.get_mut(&key) {
+            if !event.note.contains(&queued.event.note) {
+                event.note = format!("{} {}", event.note, queued.event.note);
+            }
+            return;
+        }
+        merging.insert(key.clone(), queued);
+        let events = self.clone();
+        tokio::spawn(async move {
+            tokio::time::sleep(MERGE_WINDOW).await;
+            if let Some(merged) = lock(&events.merging).remove(&key) {
+                events.enqueue(merged);
+            }
+        });
+    }
+
+    fn enqueue(&self, queued: QueuedEvent) {
+        if let Err(error) = self.queue.try_send(queued) {
             tracing::warn!(%error, "failed to queue event; dropping it");
         }
     }

@@ -421,3 +421,25 @@ async fn resolves_and_reports_conflicts_per_field() {
     // The conflict must not cause an update loop.
     assert_idle(&env).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_creation_takes_few_writes_and_reports_every_step() {
+    let (env, _process) = healthy_shop(41, 3).await;
+    assert_idle(&env).await;
+    let writes = env.api.writes_and_events();
+    assert!(writes.len() <= 55, "{writes:#?}");
+    let events = json!(env.api.all("events")).to_string();
+    for expected in [
+        "Created Service shop-primary.",
+        "Created Secret shop-tls-2.",
+        "shop-2: The Pod was created.",
+        "ClusterBootstrapped",
+        "InstanceCloning",
+        "InstanceCloned",
+        "InstanceRejoined",
+        "PrimaryOpened",
+        "ClusterHealthy",
+    ] {
+        assert!(events.contains(expected), "{expected}");
+    }
+}

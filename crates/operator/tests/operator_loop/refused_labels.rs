@@ -1,5 +1,6 @@
-//! An admission webhook refuses the operator's updates while the primary changes.
+//! The primary Service during a change of primary, also if an admission webhook refuses updates.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fake_api::fault::Fault;
@@ -54,6 +55,85 @@ fn reports(env: &TestEnv, words: &str) -> bool {
     env.status("shop")["why"].as_str().unwrap().contains(words)
 }
 
+fn count_events(env: &TestEnv, reason: &str) -> usize {
+    let events = env.api.all("events");
+    let is_match =
+        |it: &&Value| it["reason"] == reason && it["regarding"]["kind"] == "MySQLCluster";
+    events.iter().filter(is_match).count()
+}
+
+/// Every set of Pods that the primary Service has selected, in order.
+fn selection_history(env: &TestEnv) -> Vec<Vec<String>> {
+    let mut objects = BTreeMap::new();
+    let mut history = Vec::new();
+    env.api.with_store(|store| {
+        for object in store.history.iter().map(|change| &change.object) {
+            let key = ["/kind", "/metadata/name"].map(|at| object.pointer(at).unwrap().to_string());
+            objects.insert(key, object.clone());
+            let is_primary =
+                |it: &&Value| it["kind"] == "Service" && it["metadata"]["name"] == "shop-primary";
+            let Some(service) = objects.values().find(is_primary) else {
+                continue;
+            };
+            let selector = service["spec"]["selector"].as_object().unwrap();
+            let pods = objects
+                .values()
+                .filter(|it| it["kind"] == "Pod")
+                .map(|it| &it["metadata"]);
+            let selected = pods.filter(|pod| {
+                selector
+                    .iter()
+                    .all(|(key, value)| pod["labels"][key] == *value)
+            });
+            history.push(
+                selected
+                    .map(|pod| pod["name"].as_str().unwrap().to_owned())
+                    .collect(),
+            );
+        }
+    });
+    history.dedup();
+    history
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_promotion_replaces_the_endpoint_in_one_step() {
+    for replicas in [2, 3] {
+        let (env, _process) = healthy_shop(40, replicas).await;
+        let selector = primary_service(&env)["spec"]["selector"].clone();
+        let mut primaries = vec![env.primary("shop").unwrap()];
+        env.api.change("mysqlclusters", "shop", |shop| {
+            shop["metadata"]["annotations"][SWITCHOVER] = json!("r-1");
+        });
+        primaries.push(wait_for_route_to_successor(&env, primaries[0]).await);
+        env.wait_for_healthy("shop").await;
+        if replicas == 3 {
+            env.with_model("shop", |model| model.kill_mysqld(primaries[1]));
+            primaries.push(wait_for_route_to_successor(&env, primaries[1]).await);
+            env.wait_for_healthy("shop").await;
+        }
+        let expected: Vec<_> = primaries
+            .iter()
+            .map(|it| vec![format!("shop-{it}")])
+            .collect();
+        assert_eq!(selection_history(&env)[1..], expected);
+        assert_eq!(primary_service(&env)["spec"]["selector"], selector);
+        assert_idle(&env).await;
+        assert_eq!(count_events(&env, "WritersLed"), 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn labels_route_while_only_service_updates_are_refused() {
+    let (env, _process) = healthy_shop(43, 3).await;
+    let first = env.primary("shop").unwrap();
+    refuse_writes(&env, &["services"]);
+    env.with_model("shop", |model| model.kill_mysqld(first));
+    wait_for_route_to_successor(&env, first).await;
+    env.wait_for_healthy("shop").await;
+    assert_idle(&env).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn service_follows_the_primary_while_pod_updates_are_refused() {
     let (env, _process) = healthy_shop(41, 3).await;
@@ -69,6 +149,7 @@ async fn service_follows_the_primary_while_pod_updates_are_refused() {
         reports(env, "by its ordinal") && reports(env, REFUSAL)
     })
     .await;
+    assert_eq!(count_events(&env, "WritersLed"), 1);
     let mut writes = env.api.writes().split_off(before);
     writes.retain(|write| write.contains("services/"));
     assert_eq!(writes, ["PATCH services/shop-primary katazuke/services"]);

@@ -85,6 +85,7 @@ async fn follow_with_acks(cluster: &Cluster, source: MysqlEndpoint) -> Command {
         source,
         within: cluster.server(1).await.executed,
         acknowledge: true,
+        defer_applier: false,
     }
 }
 

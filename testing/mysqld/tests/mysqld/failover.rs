@@ -121,7 +121,7 @@ async fn rejoin_by_clone(cluster: &Cluster, incarnation: &str, kept: &GtidSet, t
 async fn self_fenced_primary_resumes_at_later_version_of_same_epoch() {
     let cluster = Cluster::start_writable(1).await;
     cluster.increment_version();
-    cluster.execute(0, Command::FenceSelf).await;
+    cluster.fence_self(0).await;
     let resumed = cluster.send(0, Command::Resume).await.outcome;
     assert_refused_as(&resumed, RejectionReason::WrongState);
     cluster.increment_version();
@@ -229,7 +229,7 @@ async fn hung_primary_is_detected_and_fenced() {
     let replication = server_of(&state).replication.unwrap();
     assert!(replication.receiver == ReceiverState::No && !replication.semi_sync_enabled);
     let begun = Instant::now();
-    let state = cluster.execute(0, Command::FenceSelf).await;
+    let state = cluster.fence_self(0).await;
     eprintln!("the fence of a frozen server took {:?}", begun.elapsed());
     assert_eq!(exit_of(&state).signal, Some(9));
 }

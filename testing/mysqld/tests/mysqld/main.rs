@@ -22,6 +22,7 @@ mod configuration;
 mod cpu_throttling;
 mod dump_threads;
 mod durability;
+mod early_steps;
 mod failover;
 mod faults;
 mod fence_at_source;

@@ -66,6 +66,7 @@ async fn no_ops_are_proven_across_restarts_and_reconciled() {
         source,
         within,
         acknowledge: false,
+        defer_applier: false,
     };
     cluster.execute(1, follow).await;
     cluster.execute(1, admit).await;

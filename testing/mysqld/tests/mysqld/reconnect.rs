@@ -38,6 +38,7 @@ async fn agent_retries_a_dropped_connection_before_mysql_does() {
         source,
         within,
         acknowledge: false,
+        defer_applier: false,
     };
     cluster.execute(1, follow).await;
     cluster.wait_for_receiver(1).await;

@@ -242,6 +242,7 @@ async fn restarting_applier_keeps_acks_enabled() {
         source: cluster.endpoint(0).await,
         within: gtid::GtidSet::default(),
         acknowledge: false,
+        defer_applier: false,
     };
     cluster.execute(1, act).await;
     let server = cluster

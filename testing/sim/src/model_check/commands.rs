@@ -102,9 +102,10 @@ impl ModelState {
                 source_uuid,
                 within,
                 acknowledge,
+                defer_applier,
                 ..
             } => Ok(
-                self.start_replication(at, *source_uuid, within, *acknowledge)
+                self.start_replication(at, *source_uuid, within, *acknowledge, *defer_applier)
                     && self.try_connect(at),
             ),
             AgentCommand::Admit { source_uuid } => {
@@ -219,6 +220,7 @@ impl ModelState {
         source_uuid: gtid::Uuid,
         within: &GtidSet,
         acknowledge: bool,
+        defer_applier: bool,
     ) -> bool {
         let allowed = self.bits(within);
         let Some(source) = node_of(source_uuid).filter(|source| *source != at) else {
@@ -230,6 +232,10 @@ impl ModelState {
                 return false;
             }
             let same = server.source == Some((source, source));
+            if same && server.receiver == ReceiverState::Yes && !server.applier {
+                server.applier = true;
+                return true;
+            }
             if same
                 && server.receiver == ReceiverState::Yes
                 && server.applier
@@ -240,7 +246,7 @@ impl ModelState {
             server.acks_on = acknowledge;
             server.active = false;
             server.receiver = ReceiverState::Connecting;
-            server.applier = true;
+            server.applier = !defer_applier || server.source.is_some();
             server.position = 0;
             server.source = Some((source, source));
             true

@@ -85,7 +85,7 @@ pub(super) struct PeerCancellation {
 impl PeerCancellation {
     pub(super) fn new(rng: &mut fastrand::Rng) -> Self {
         Self {
-            delay_ms: rng.u64(0..RACE_MS / 3),
+            delay_ms: rng.u64(0..RACE_MS / 2),
             meets_promotion: rng.u32(0..4) > 0,
             is_declined: false,
         }

@@ -1,6 +1,7 @@
 //! Starts mysqld on the data directory and monitors it until it exits. There is no automatic
 //! restart: after an exit, the instance waits at the start gate.
 
+mod dying;
 mod omitted_settings;
 mod out_of_memory;
 mod server_config;
@@ -108,6 +109,7 @@ async fn supervise(
         () = config.follow_mounted_file(&agent, &running) => running.child.wait().await,
         () = out_of_memory::expire_warning(&agent.notices) => running.child.wait().await,
         () = maintenance::run(&agent, &running) => running.child.wait().await,
+        () = dying::watch(&agent.published, &running) => running.child.wait().await,
         () = watch_for_shutdown(&agent.record_store, &running) => running.child.wait().await,
     };
     let oom_kill = oom_kills.report_kill(&agent.options, &agent.notices, exit_status);
@@ -208,9 +210,10 @@ async fn handle_exit(
     }
     agent.mysqld_slot.set_running(None);
     agent.published.publish(|state| {
+        state.dying = false;
         state.mysqld = MysqldState::Gated {
             last_exit: Some(exit),
-        }
+        };
     });
     drop(agent.volume_status.spawn_scan_checkpoint(scanned));
 }

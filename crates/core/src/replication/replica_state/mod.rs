@@ -21,6 +21,7 @@ use crate::record::{Epoch, FormerPrimary, Member, Ordinal};
 use crate::replication::binlog_truncation::check_truncatable;
 use crate::replication::no_op_gtids::allowed_gtids;
 use crate::replication::primary_health::has_login_deadlock;
+use crate::replication::promotion::defers_applier;
 use crate::replication::semisync::{has_seen_record, meets_durability_level};
 use crate::requests::approval::approved_discard;
 use crate::requests::manual_fence;
@@ -169,6 +170,7 @@ fn classify_with_agent(observed: &Observed, ordinal: Ordinal, agent: &Agent) -> 
     }
     match (&agent.mysqld, &agent.volume) {
         (Mysqld::Starting, _) => ReplicaState::Busy(TransientState::Starting),
+        (Mysqld::Dying(_), _) => ReplicaState::Busy(TransientState::Exiting),
         (Mysqld::Running(server), _) => classify_running(observed, ordinal, agent, server),
         (Mysqld::Stopped { .. }, Volume::Locked) => {
             ReplicaState::Busy(TransientState::VolumeLocked)
@@ -453,7 +455,7 @@ fn classify_replicating(
             logins_blocked: has_login_deadlock(observed),
         });
     }
-    if !replication.applier {
+    if !replication.applier && !defers_applier(observed, ordinal) {
         return ReplicaState::NeedsAttach;
     }
     match (agent.disk_space, observed.record.acker(ordinal)) {

@@ -210,7 +210,7 @@ pub fn fenced_member(
         return Err(FencingGap::VersionUnconfirmed(since));
     }
     match &agent.mysqld {
-        Mysqld::Starting => Err(FencingGap::Starting),
+        Mysqld::Starting | Mysqld::Dying(_) => Err(FencingGap::Starting),
         Mysqld::Running(server) => check_running_server_fenced(server, member, since),
         Mysqld::Stopped { .. } => match agent.stopped_data_dir() {
             Some(data) if data.uuid == Some(member.uuid) => Ok(FencedMember {
@@ -429,7 +429,7 @@ pub(crate) fn cannot_acknowledge(observed: &Observed, ordinal: Ordinal) -> bool 
             Volume::Empty | Volume::PartialInitialize | Volume::PartialClone
         );
     let acks_off = match &agent.mysqld {
-        Mysqld::Stopped { .. } | Mysqld::Starting => true,
+        Mysqld::Stopped { .. } | Mysqld::Starting | Mysqld::Dying(_) => true,
         Mysqld::Running(server) => server
             .replication
             .as_ref()

@@ -103,7 +103,7 @@ pub(crate) fn record_completed_discard(observed: &Observed) -> Option<Record> {
 fn is_server_replaced(agent: &Agent, uuid: gtid::Uuid) -> bool {
     match (&agent.mysqld, &agent.volume) {
         (Mysqld::Running(server), _) => server.uuid != uuid,
-        (Mysqld::Starting, _)
+        (Mysqld::Starting | Mysqld::Dying(_), _)
         | (Mysqld::Stopped { .. }, Volume::Locked | Volume::Unreadable(_) | Volume::PartialClone) => {
             false
         }

@@ -65,6 +65,17 @@ impl Cluster {
         reply.state
     }
 
+    /// Sends `FenceSelf`, which need not wait for a dying primary, and waits for the exit.
+    pub async fn fence_self(&self, ordinal: usize) -> AgentState {
+        let reply = self.send(ordinal, Command::FenceSelf).await;
+        let is_early = reply.outcome == CommandOutcome::Started;
+        assert!(
+            is_early || reply.outcome == CommandOutcome::Done,
+            "{reply:?}"
+        );
+        self.wait_until_gated(ordinal).await
+    }
+
     /// Sends a command and asserts that it continues in the background.
     pub async fn start_job(&self, ordinal: usize, act: Command) {
         let outcome = self.send(ordinal, act).await.outcome;
@@ -83,6 +94,7 @@ impl Cluster {
             source: self.endpoint(source).await,
             within: server.executed.union(&server.last_binlog_gtids),
             acknowledge: false,
+            defer_applier: false,
         };
         self.execute(ordinal, act).await;
     }

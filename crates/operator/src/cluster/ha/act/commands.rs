@@ -136,10 +136,12 @@ fn to_wire_command(cluster: &ClusterIdentity<'_>, command: &AgentCommand) -> Com
             source_uuid,
             within,
             acknowledge,
+            defer_applier,
         } => Command::Follow {
             source: mysql_endpoint(cluster, *source, *source_uuid),
             within: within.clone(),
             acknowledge: *acknowledge,
+            defer_applier: *defer_applier,
         },
         AgentCommand::Admit { source_uuid } => Command::Admit {
             source: *source_uuid,

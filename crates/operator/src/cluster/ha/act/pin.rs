@@ -1,5 +1,5 @@
-//! Pins the primary Service to one instance. It needs no update of a Pod, and so works while an
-//! admission webhook for Pods is down.
+//! Pins the primary Service to one instance. That replaces its endpoint in one step, and works while
+//! an admission webhook for Pods is down.
 
 use k8s_openapi::api::core::v1::Service;
 use katazuke_core::record::Ordinal;

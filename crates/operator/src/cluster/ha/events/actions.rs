@@ -20,8 +20,9 @@ pub(crate) fn action_event(observed: &Observed, executed: &ExecutedAction<'_>) -
         }
         Action::PinPrimaryService { to } | Action::SetFallbackEndpoint { to } => {
             let target = to.or(observed.record.primary_ordinal());
-            let message = routing_message(observed, executed.action);
-            let event = to.map(|_| (EventReason::WritersLed, message));
+            // Every promotion pins the Service. The reporter notices a pin that stays.
+            let is_fallback = matches!(executed.action, Action::SetFallbackEndpoint { .. });
+            let event = (is_fallback && to.is_some()).then(|| fallback_endpoint_event(observed));
             (target.unwrap_or(Ordinal(0)), event)
         }
         Action::CreateInstance { ordinal, .. } => {
@@ -117,18 +118,13 @@ fn record_write_failure_event(executed: &ExecutedAction<'_>) -> Option<HaEvent> 
     }
 }
 
-fn routing_message(observed: &Observed, action: &Action) -> String {
+fn fallback_endpoint_event(observed: &Observed) -> (EventReason, String) {
     let service = manifests::names::primary_service(&observed.cluster);
-    if matches!(action, Action::PinPrimaryService { .. }) {
-        return format!(
-            "The role labels were not updated in time. Until they are, Service {service} selects \
-             this Pod by its ordinal."
-        );
-    }
-    format!(
+    let message = format!(
         "Service {service} selects this Pod, but did not route to it in time. The operator added \
          a fallback EndpointSlice until kube-controller-manager catches up."
-    )
+    );
+    (EventReason::WritersLed, message)
 }
 
 /// Returns the event reason and message for a successful command, if it warrants an event.

@@ -19,6 +19,7 @@ use katazuke_core::observed::{Agent, Comparison, SourceState};
 use katazuke_core::record::{
     Ordinal, Record, Transition, TransitionPhase, TransitionType, request_id,
 };
+use katazuke_core::replication::routing::fallback_pin;
 use katazuke_core::replication::standby::source_link;
 use katazuke_core::replication::switchover::switchover_cause;
 use katazuke_core::storage::terminating_pvc::has_data_on_terminating_pvc;
@@ -140,6 +141,20 @@ pub(super) fn source_difference_event(
         );
         cluster_event(EventReason::SourceDiffers, message)
     })
+}
+
+/// Reports once that a pin stands in for the role labels. `reported` is that of the last pass.
+fn fallback_pin_event(observed: &Observed, reported: &mut Option<Ordinal>) -> Option<HaEvent> {
+    let pinned = fallback_pin(observed);
+    let previous = std::mem::replace(reported, pinned);
+    let ordinal = pinned.filter(|_| previous != pinned)?;
+    let message = format!(
+        "{}: The role labels were not updated in time. Until they are, Service {} selects this \
+         Pod by its ordinal.",
+        observed.name(ordinal),
+        manifests::names::primary_service(&observed.cluster)
+    );
+    Some(instance_event(ordinal, EventReason::WritersLed, message))
 }
 
 fn durability_change_event(before: &Record, after: &Record) -> Option<HaEvent> {

@@ -8,18 +8,22 @@ use katazuke_core::conditions::{self, InstanceReport};
 use katazuke_core::record::Ordinal;
 use katazuke_core::requests::annotations;
 use katazuke_core::requests::approval::RejectedAnnotation;
+use kube::runtime::events::EventType;
 
 use super::approvals::rejected_annotation_event;
 use super::manual_fence::fenced_instances_from_status;
 use super::rollback_archives::{ArchiveEventContext, RollbackArchiveChange, archive_change_events};
 use super::situations::situation_change_event;
-use super::{HaEvent, InstanceEventState, instance_change_events, source_difference_event};
+use super::{
+    HaEvent, InstanceEventState, fallback_pin_event, instance_change_events,
+    source_difference_event,
+};
 use crate::cluster::ha::act::results::ActionResults;
 use crate::cluster::ha::decision::PassDecision;
 use crate::cluster::ha::managed_cluster::ManagedCluster;
 use crate::cluster::ha::metrics::ClusterMetrics;
 use crate::cluster::ha::notices::PublishedNotices;
-use crate::cluster::ha::status::now_seconds;
+use crate::cluster::ha::status::{is_being_created, now_seconds};
 use crate::context::ResourceReport;
 use crate::events::{ClusterEvent, EventReason};
 
@@ -32,6 +36,7 @@ pub(in crate::cluster::ha) struct EventReporter {
     /// Rollback archive changes that have an event but are not in the status yet.
     archive_changes: BTreeSet<RollbackArchiveChange>,
     source_difference: Option<String>,
+    fallback_pin: Option<Ordinal>,
     are_logins_failing: bool,
     notices: PublishedNotices,
 }
@@ -60,8 +65,13 @@ impl EventReporter {
         let changes = self.change_events(cluster, metrics, decision, resources, stored, &reports);
         metrics.update_instances(observed, &reports);
         let context = &cluster.context;
+        let is_new = stored.is_none_or(is_being_created);
         for HaEvent { instance, event } in results.pending.events.iter().chain(&changes) {
             context.publish(&*results.base, event.clone());
+            // The routine steps of a creation are reported only on the MySQLCluster.
+            if is_new && event.reason.event_type() == EventType::Normal {
+                continue;
+            }
             let pod =
                 instance.and_then(|it| context.caches.pods.get(&cluster.key, &observed.name(it)));
             if let Some(pod) = pod {
@@ -107,6 +117,7 @@ impl EventReporter {
             observed,
             &mut self.source_difference,
         ));
+        events.extend(fallback_pin_event(observed, &mut self.fallback_pin));
         for rejection in self.new_rejected_annotations(decision, stored) {
             metrics.count_rejected_annotation(rejection.kind);
             events.push(rejected_annotation_event(&rejection));

@@ -34,7 +34,7 @@ pub(super) fn convert_agent_state(
         self_fenced: state.self_fenced.map(|stamp| Version(stamp.version)),
         not_strict: state.not_strict.iter().copied().map(Epoch).collect(),
         volume: convert_volume(&state.volume),
-        mysqld: convert_mysqld(cluster, &state.mysqld),
+        mysqld: convert_mysqld(cluster, state),
         no_op_gtids: no_op_gtids(state),
         terminating: state.terminating,
         keeps_serving: state.keeps_serving,
@@ -148,13 +148,14 @@ fn convert_rollback(rollback: &wire::RollbackMarker) -> RollbackMarker {
     }
 }
 
-fn convert_mysqld(cluster: &str, mysqld: &wire::MysqldState) -> Mysqld {
-    match mysqld {
+fn convert_mysqld(cluster: &str, state: &wire::AgentState) -> Mysqld {
+    match &state.mysqld {
         wire::MysqldState::Gated { last_exit } => Mysqld::Stopped {
             failed_starts: last_exit.as_ref().map_or(0, |exit| exit.failed_starts),
             message: last_exit.as_ref().and_then(|exit| exit.message.clone()),
         },
         wire::MysqldState::Starting => Mysqld::Starting,
+        wire::MysqldState::Running { server } if state.dying => Mysqld::Dying(server.uuid),
         wire::MysqldState::Running { server } => {
             Mysqld::Running(self::convert_server(cluster, server))
         }

@@ -24,6 +24,7 @@ use katazuke_core::observed::{
     Role, ScaleDownPolicy, Seen, Spec, SwitchoverRequest, WaitDurations,
 };
 use katazuke_core::record::{Ordinal, Record};
+use katazuke_core::replication::primary_health::ended_without_shutdown;
 use katazuke_core::requests::approval::{self, AnnotationKind, Approval};
 use katazuke_core::storage::terminating_pvc::defer_spec_changes;
 use kube::ResourceExt;
@@ -379,12 +380,26 @@ fn observe_pod(inputs: &SnapshotInputs<'_>, ordinal: Ordinal, pod: &KubePod) -> 
         deleting: pod.metadata.deletion_timestamp.is_some(),
         terminated: is_pod_terminated(pod) || is_node_out_of_service(inputs, pod),
         killed: pod_diagnosis::is_mysqld_container_killed(pod)
-            || replaces_killed_pod(inputs, ordinal, pod),
+            || replaces_killed_pod(inputs, ordinal, pod)
+            || has_agent_vanished(inputs, ordinal),
         role: inputs.role_labels.current_role(ordinal, pod),
         outdated: (inputs.is_outdated)(ordinal, pod),
         problem_reason: diagnosis.as_ref().map(|diagnosis| diagnosis.reason.clone()),
         problem: diagnosis.map(|diagnosis| diagnosis.message),
     })
+}
+
+/// The kubelet takes a second or more to report a killed container.
+fn has_agent_vanished(inputs: &SnapshotInputs<'_>, ordinal: Ordinal) -> bool {
+    let Some(AgentSnapshot::Unreachable {
+        before_exit: Some(last),
+        ..
+    }) = inputs.agent_snapshots.get(&ordinal)
+    else {
+        return false;
+    };
+    let last = convert_agent_state(&inputs.cluster.name_any(), &[], last, inputs.now_seconds);
+    ended_without_shutdown(&last, inputs.record.epoch)
 }
 
 /// The kubelet kills a force-deleted Pod after 2 s, and has no object left in which to report it.

@@ -34,6 +34,7 @@ use crate::context::backup::{BACKUP_STATE_UNKNOWN, BackupReport};
 use crate::k8s::merge::{merge_patch, patch_status_if_unchanged};
 use crate::model::maintenance::pending_message;
 use crate::model::record::RecordParseError;
+pub(super) use progress::is_being_created;
 
 /// The situation reported for an invalid HA record. It is not a `Situation` variant, because
 /// `judge` only receives valid records.

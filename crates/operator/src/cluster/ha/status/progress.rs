@@ -80,6 +80,41 @@ impl ProgressTracker {
     }
 }
 
+/// Whether the status shows a creation that proceeds normally.
+pub(in crate::cluster::ha) fn is_being_created(status: &MySQLClusterStatus) -> bool {
+    let mut conditions = status.conditions.iter();
+    conditions.any(|it| it.type_ == PROGRESSING && it.status == "True")
+}
+
+/// Whether a creation has only advanced by a step that no client waits for.
+pub(super) fn only_progress_differs(
+    previous: &MySQLClusterStatus,
+    desired: &MySQLClusterStatus,
+) -> bool {
+    let without_progress = |status: &MySQLClusterStatus| {
+        let conditions = status
+            .conditions
+            .iter()
+            .filter(|it| !matches!(&*it.type_, "Durable" | "FailoverPossible"));
+        let states: Vec<_> = conditions
+            .map(|it| (it.type_.clone(), it.status.clone()))
+            .collect();
+        let rest = MySQLClusterStatus {
+            situation: None,
+            why: None,
+            instances: Vec::new(),
+            replicas: desired.replicas,
+            ready_instances: desired.ready_instances,
+            on_deletion: None,
+            disruption: None,
+            conditions: Vec::new(),
+            ..status.clone()
+        };
+        (states, rest)
+    };
+    is_being_created(desired) && without_progress(previous) == without_progress(desired)
+}
+
 fn creating(
     observed: &Observed,
     situation: Situation,

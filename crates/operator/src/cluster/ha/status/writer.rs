@@ -8,7 +8,7 @@ use katazuke_core::Plan;
 use tokio::time::Instant;
 
 use super::disruption::{DisruptionTracker, expiry_event};
-use super::progress::ProgressTracker;
+use super::progress::{ProgressTracker, is_being_created, only_progress_differs};
 use super::versions::has_versions;
 use super::{
     StatusInputs, build_status, invalid_record_status, now, only_messages_differ, patch_status,
@@ -28,12 +28,16 @@ use crate::model::record::RecordParseError;
 
 /// The longest that a status write is deferred, for message-only changes or a change of primary.
 const MAX_STATUS_DELAY: Duration = Duration::from_secs(2);
+/// The same for the progress of a creation, which would otherwise take some thirty writes.
+const MAX_PROGRESS_DELAY: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub(in crate::cluster::ha) struct StatusWriter {
     /// Since when a failover or switchover has deferred status updates.
     deferred_since: Option<Instant>,
     written_at: Option<Instant>,
+    /// The last written status shows a creation.
+    is_creating: bool,
     disruption: DisruptionTracker,
     progress: ProgressTracker,
     /// An outdated CRD removed `status.disruption` from the last write.
@@ -74,6 +78,7 @@ impl StatusWriter {
         if self.should_defer(decision, &pending) {
             return Ok(());
         }
+        let has_failure = pending.failure_message.is_some();
         let previous = base.status.clone().unwrap_or_default();
         let backup = &cluster.shared.backup.report(base.status.as_ref());
         let inputs = StatusInputs {
@@ -108,8 +113,13 @@ impl StatusWriter {
         {
             return Ok(());
         }
-        if self.slow_write.is_some() {
-            // Its end triggers another pass.
+        let is_progress = !has_failure
+            && self
+                .written_at
+                .is_some_and(|at| at.elapsed() < MAX_PROGRESS_DELAY)
+            && only_progress_differs(&previous, &storable);
+        // The end of a slow write triggers another pass.
+        if is_progress || self.slow_write.is_some() {
             return Ok(());
         }
         let client = cluster.client.clone();
@@ -152,6 +162,7 @@ impl StatusWriter {
     ) -> Result<(), PassError> {
         if let Some(written) = write.result? {
             self.written_at = Some(Instant::now());
+            self.is_creating = written.status.as_ref().is_some_and(is_being_created);
             self.is_disruption_pruned =
                 write.has_disruption && stored_disruption(&written).is_none();
             self.are_versions_pruned =
@@ -198,9 +209,13 @@ impl StatusWriter {
         stored
     }
 
-    /// The time until changes that only affect messages may be written again.
+    /// The time until changes that only affect messages or progress may be written again.
     pub(crate) fn next_flush(&self, now: Instant) -> Option<Duration> {
-        MAX_STATUS_DELAY.checked_sub(now.saturating_duration_since(self.written_at?))
+        let elapsed = now.saturating_duration_since(self.written_at?);
+        let progress = MAX_PROGRESS_DELAY
+            .checked_sub(elapsed)
+            .filter(|_| self.is_creating);
+        MAX_STATUS_DELAY.checked_sub(elapsed).or(progress)
     }
 
     /// Whether to skip the status write to speed up a failover or switchover, for as long as one
