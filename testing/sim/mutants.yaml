@@ -425,12 +425,12 @@
         server.acks_on = acknowledge;
         server.active = false;
         server.receiver = ReceiverState::Connecting;
-        server.applier = true;
+        server.applier = !defer_applier || server.source.is_some();
       put: |
         server.acks_on = true;
         server.active = false;
         server.receiver = ReceiverState::Connecting;
-        server.applier = true;
+        server.applier = !defer_applier || server.source.is_some();
 
 - name: source-change-purges-relay-logs
   rule: section 1 (fact 11)
@@ -443,10 +443,10 @@
     - file: testing/sim/src/sql_commands.rs
       find: |
         server.applier = data.source.is_some();
-        let known
+        let is_deferred
       put: |
         server.applier = false;
-        let known
+        let is_deferred
 
 - name: admitted-before-compared
   rule: section 4, re-5

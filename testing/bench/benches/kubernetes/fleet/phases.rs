@@ -215,10 +215,10 @@ impl<'a> Benchmark<'a> {
         let healthy = kubelet.observed().healthy.len();
         self.report
             .row("Healthy clusters", format!("{healthy} of {count}"));
-        // A limit of zero means none.
+        // This command cannot remove a limit, so it sets one that the operator cannot reach.
         setup::set_cpu(
             harness,
-            ["--requests=cpu=1", "--limits=cpu=0"],
+            ["--requests=cpu=1", "--limits=cpu=64"],
             &mut self.terminal,
         )?;
         waited
