@@ -87,11 +87,11 @@ fn restarts_replicas_first() {
 
         Cluster shop, seed 1, from 2026-01-06T01:00:00Z to 2026-01-06T01:02:32Z.
 
-        Writes: 7600 attempted, 7600 acknowledged, 0 with unknown outcome. Lost writes: 0. Longest write downtime: 0 ms.
+        Writes: 7600 attempted, 7600 acknowledged, 0 with unknown outcome. Lost writes: 0. Longest write downtime: 0 ms. Longest application downtime: 0 ms.
 
-        | Drill | Scenario | Targets | Verdict | Injected | Detected | Decided | Promoted | First write | Healthy | Write downtime | Acknowledged | Unknown |
-        |---|---|---|---|---|---|---|---|---|---|---|---|---|
-        | restart | RestartEveryServer | shop-1, shop-2, shop-0 | Pass | +0 s | +0 s | +29 s | +29 s | – | +32 s | 0 ms | 5100 | 0 |
+        | Drill | Scenario | Targets | Verdict | Injected | Detected | Decided | Promoted | First write | Healthy | Write downtime | Application downtime | Acknowledged | Unknown |
+        |---|---|---|---|---|---|---|---|---|---|---|---|---|---|
+        | restart | RestartEveryServer | shop-1, shop-2, shop-0 | Pass | +0 s | +0 s | +29 s | +29 s | – | +32 s | 0 ms | 0 ms | 5100 | 0 |
 
         `First write` is measured by the client. `Detected`, `Decided`, `Promoted` and `Healthy` come from the cluster status, which lags slightly, so `First write` may precede `Promoted`.
 
