@@ -96,7 +96,9 @@ fn rejects_same_specs_as_crd() {
         assert_eq!(!errors.is_empty(), expected, "{file}: {errors:?}");
         if let Some(reason) = text.lines().find_map(|it| it.strip_prefix("# warning: ")) {
             let resolved = resolve_config(&validate(&cluster).unwrap(), None).unwrap();
-            let reasons: Vec<_> = resolved.warnings.iter().map(|it| &it.reason).collect();
+            let reasons = resolved.warnings.iter().map(|it| &it.reason);
+            // These specs are minimal, and most name no memory.
+            let reasons: Vec<_> = reasons.filter(|it| *it != "MemoryNotSet").collect();
             assert_eq!(reasons, [reason], "{file}");
         }
         refused += i32::from(expected);

@@ -4,7 +4,7 @@ use crate::validate::with_spec;
 use manifests::{my_cnf, parse_user_config, resolve_config, validate};
 use proptest::proptest;
 
-/// Returns the errors, or the user's part of my.cnf followed by the warnings.
+/// Returns the errors, or the user's part of my.cnf followed by the warnings about it.
 fn resolve_for(image: &str, spec: &str, file: &str) -> Vec<String> {
     let mut cluster = validate(&with_spec(&format!("  {spec}\n"))).unwrap();
     cluster.image = image.to_owned();
@@ -19,6 +19,7 @@ fn resolve_for(image: &str, spec: &str, file: &str) -> Vec<String> {
     let warnings = resolved
         .warnings
         .iter()
+        .filter(|warning| warning.reason != "MemoryNotSet")
         .map(|warning| warning.message.split(". ").next().unwrap());
     settings
         .lines()
