@@ -146,7 +146,12 @@ async fn clear_faults_and_verify(env: &TestEnv, operators: &[OperatorProcess], s
     let has_recovered = |env: &TestEnv| {
         // Frequent updates during the storm set ReconcileUnstable, which clears after a minute.
         let unstable = env.condition("shop", "ReconcileUnstable");
-        env.is_healthy("shop") && env.has_role_on_every_pod("shop") && unstable["status"] == "False"
+        // A request that the API server has refused is repeated after a delay.
+        let is_ready = env.condition("shop", "Ready")["status"] == "True";
+        env.is_healthy("shop")
+            && env.has_role_on_every_pod("shop")
+            && is_ready
+            && unstable["status"] == "False"
     };
     env.wait_until(
         &format!("seed {seed}: Healthy"),
