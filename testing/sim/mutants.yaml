@@ -112,7 +112,7 @@
 - name: watermark-ignored
   rule: fo-3
   what: a candidate that lacks the watermark is elected
-  seeds: 2000
+  seeds: 6000
   breaks: [I1, I3, I6]
   edits:
     - file: crates/core/src/replication/election.rs
@@ -603,7 +603,7 @@
   what: a removed semi-sync replica may reconnect with acknowledgements still enabled
   replicas: 3
   story: 15
-  seeds: 300
+  seeds: 2000
   breaks: [I1, I5, I7, I10]
   edits:
     - file: crates/core/src/replication/semisync/mod.rs
