@@ -35,7 +35,7 @@ updates:
     groups:
       go-kubernetes: {patterns: ["*"]}
   - package-ecosystem: gomod
-    directories: [/hack/flux-apply, /testing/e2e/clients/go]
+    directories: [/hack/flux-apply, /hack/gcs-emulator, /testing/e2e/clients/go]
     schedule: {interval: monthly}
     groups:
       go: {patterns: ["*"]}

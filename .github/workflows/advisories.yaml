@@ -35,7 +35,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        module: [hack/argo-sync, hack/flux-apply, hack/local-cluster, testing/e2e/clients/go]
+        module: [hack/argo-sync, hack/flux-apply, hack/gcs-emulator, hack/local-cluster, testing/e2e/clients/go]
     steps:
       - uses: actions/checkout@v7
         with:

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::json;
 use testbed::harness::mysqld_processes;
-use testbed::host::{HostError, Progress, command_with_go, project_root, run};
+use testbed::host::{HostError, Progress, project_root, run};
 use testbed::tools::{self, Tool};
 use testbed::workload::Writer;
 
@@ -19,14 +19,6 @@ const WRITES_PER_STEP: usize = 110;
 pub fn conda_program(program: &str, package: Tool) -> Command {
     let prefix = package.install(&Progress::stderr()).unwrap();
     Command::new(prefix.join("bin").join(program))
-}
-
-/// A `go` subcommand in the directory of `module`.
-pub fn go_command(module: Tool, subcommand: &str) -> Command {
-    let mut go = command_with_go("go").unwrap();
-    go.current_dir(module.install(&Progress::stderr()).unwrap())
-        .args([subcommand, "-trimpath", "-buildvcs=false"]);
-    go
 }
 
 /// A major version of Helm.

@@ -30,7 +30,7 @@ pub use clients::{BackgroundClient, ClientConfig, http_get, python_program, scri
 pub use diagnostics::plugin;
 pub use documentation::{documentation_pages, documented_resources};
 pub use guide::{Guide, shell_in_checkout, substitute_official_mysql_image};
-pub use helm::{Helm, HelmRelease, chart_directory, conda_program, go_command, standalone_kubectl};
+pub use helm::{Helm, HelmRelease, chart_directory, conda_program, standalone_kubectl};
 pub use idle::audit_log_position;
 pub use shared_cluster::{SharedCluster, Topology, Undo};
 pub use situations::create_unhealthy_clusters;

@@ -100,6 +100,7 @@ mod tests {
         for module in [
             "hack/argo-sync",
             "hack/flux-apply",
+            "hack/gcs-emulator",
             "hack/local-cluster",
             "testing/e2e/clients/go",
         ] {

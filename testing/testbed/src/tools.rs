@@ -2,6 +2,7 @@
 //! Each test also installs its own, so that it can run alone.
 
 use std::path::PathBuf;
+use std::process::Command;
 
 use crate::host::{
     HostError, Progress, command_with_go, conda_environment, conda_mysql, download_go_modules,
@@ -55,6 +56,7 @@ pub const PYTHON_CLIENTS: Tool = Pip("testing/e2e/clients/requirements.txt");
 pub const ARGO_HEALTH_CHECKS: Tool = GoModule("hack/argo-sync/luahealth");
 pub const ARGO_SYNC: Tool = GoModule("hack/argo-sync");
 pub const FLUX_APPLY: Tool = GoModule("hack/flux-apply");
+pub const GCS_EMULATOR: Tool = GoModule("hack/gcs-emulator");
 pub const LOCAL_CLUSTER_MODULE: Tool = GoModule("hack/local-cluster");
 
 /// Where a program comes from.
@@ -95,5 +97,16 @@ impl Tool {
                 Ok(folder)
             }
         }
+    }
+
+    /// A `go` subcommand in the directory of this Go module.
+    pub fn go(self, subcommand: &str) -> Result<Command, HostError> {
+        let mut go = command_with_go("go")?;
+        go.current_dir(self.install(&Progress::stderr())?).args([
+            subcommand,
+            "-trimpath",
+            "-buildvcs=false",
+        ]);
+        Ok(go)
     }
 }

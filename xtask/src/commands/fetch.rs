@@ -135,6 +135,7 @@ fn full_only(tier: Tier) -> Vec<Need> {
                     tools::AGE,
                     tools::AZURITE,
                     tools::CURL,
+                    tools::GCS_EMULATOR,
                     tools::JQ,
                     tools::MYSQL_8_0,
                     tools::MYSQLD_EXPORTER,

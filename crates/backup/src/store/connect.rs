@@ -309,6 +309,18 @@ mod tests {
     }
 
     #[test]
+    fn a_malformed_google_key_is_refused_without_being_quoted() {
+        let directory = tempfile::tempdir().unwrap();
+        let secret = format!("--store-secret-dir={}", directory.path().display());
+        for key in [r#""{\"private_key\": \"s3cret\"}""#, "s3cret", "{}"] {
+            fs::write(directory.path().join("GOOGLE_SERVICE_ACCOUNT_KEY"), key).unwrap();
+            let message = refusal(&["--store-url=gs://b", &secret]);
+            assert!(!message.contains("s3cret"), "{message}");
+            assert!(message.contains("is not the JSON key file"), "{message}");
+        }
+    }
+
+    #[test]
     fn the_china_regions_use_their_own_domain() {
         let options = store_options(&["--store-url=s3://b", "--workload-identity"]);
         let secret = Secret::read(&options).unwrap();

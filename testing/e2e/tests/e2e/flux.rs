@@ -12,10 +12,8 @@ use testbed::tools;
 fn flux_waits_for_health_and_finds_no_drift() {
     let folder = tempfile::tempdir().unwrap();
     let program = folder.path().join("flux-apply");
-    run(e2e::go_command(tools::FLUX_APPLY, "build")
-        .arg("-o")
-        .arg(&program))
-    .unwrap();
+    let mut go = tools::FLUX_APPLY.go("build").unwrap();
+    run(go.arg("-o").arg(&program)).unwrap();
 
     require_fresh_cluster();
     test_bed().ensure_namespace("platform").unwrap();

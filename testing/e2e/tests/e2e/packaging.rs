@@ -387,7 +387,7 @@ fn workflows_pass_actionlint() {
 #[test]
 fn the_argo_cd_health_checks_pass_their_tests() {
     // Go's test cache does not track the files that the tests read outside the module.
-    let mut go = e2e::go_command(tools::ARGO_HEALTH_CHECKS, "test");
+    let mut go = tools::ARGO_HEALTH_CHECKS.go("test").unwrap();
     run(go.arg("-count=1")).unwrap();
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use e2e::{BackgroundClient, ClusterFixture, go_command, test_bed};
+use e2e::{BackgroundClient, ClusterFixture, test_bed};
 use serde_json::{Value, json};
 use testbed::host::{project_root, run};
 use testbed::tools;
@@ -26,7 +26,7 @@ pub(super) struct Engine {
 impl Engine {
     pub(super) fn build() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let mut go = go_command(tools::ARGO_SYNC, "build");
+        let mut go = tools::ARGO_SYNC.go("build").unwrap();
         // Optimization would take minutes.
         go.args(["-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w", "-o"]);
         run(go.arg(folder.path())).unwrap();

@@ -24,12 +24,14 @@ async fn back_up_and_restore(store: ObjectStore) {
     backups.route_to(&cluster, 0);
     let key_file = store.secret_dir().join(store.key_file);
     let key = fs::read_to_string(&key_file).unwrap();
-    fs::write(&key_file, "d3Jvbmcta2V5").unwrap();
+    fs::write(&key_file, &store.wrong_key).unwrap();
     let archiver = backups.start_archiver(&cluster);
     archiver.wait_for_failure("StoreAccessDenied").await;
     let refusal = backups.failed_restore(&[]).await;
     assert_contains(&refusal, &["StoreAccessDenied", "403"]);
-    assert!(!refusal.contains("d3Jvbmcta2V5"), "{refusal}");
+    let parts = store.wrong_key.split(['"', '\\']);
+    let secret = parts.max_by_key(|part| part.len()).unwrap();
+    assert!(!refusal.contains(secret), "{refusal}");
 
     fs::write(&key_file, key).unwrap();
     let rival = backups.start_archiver(&cluster);
@@ -65,6 +67,11 @@ async fn s3_with_wrong_keys_two_archivers_and_an_outage() {
 #[tokio::test(flavor = "multi_thread")]
 async fn azure_with_wrong_keys_two_archivers_and_an_outage() {
     back_up_and_restore(ObjectStore::azurite().await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn google_with_wrong_keys_two_archivers_and_an_outage() {
+    back_up_and_restore(ObjectStore::gcs_emulator().await).await;
 }
 
 /// Accepts every request over HTTPS, and passes on its encryption header.

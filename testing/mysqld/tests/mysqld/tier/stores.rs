@@ -23,6 +23,8 @@ use super::{instance::free_port, wait::wait_until};
 /// The key of the test account in Azurite, in Base64.
 const AZURE_KEY: &str = "dGVzdC1rZXk=";
 
+const WRONG_KEY: &str = "d3Jvbmcta2V5";
+
 /// Sends a Create Container request with a Shared Key signature.
 const CREATE_CONTAINER: &str = r"
     const [, endpoint, key] = process.argv;
@@ -43,6 +45,8 @@ pub struct ObjectStore {
     endpoint: String,
     /// The file in the Secret that holds the secret key.
     pub key_file: &'static str,
+    /// Content for that file which is well formed, and which the store refuses.
+    pub wrong_key: String,
 }
 
 fn spawn(command: &mut Command, directory: &Path) -> Child {
@@ -104,6 +108,7 @@ impl ObjectStore {
             url: "s3://backups/prod",
             endpoint: format!("http://127.0.0.1:{s3}"),
             key_file: "AWS_SECRET_ACCESS_KEY",
+            wrong_key: WRONG_KEY.to_owned(),
         };
         wait_until("the bucket", async || {
             is_http_success(filer, "POST /buckets/backups/")
@@ -138,6 +143,7 @@ impl ObjectStore {
             url: "az://backups/prod",
             endpoint: format!("http://127.0.0.1:{port}/test"),
             key_file: "AZURE_STORAGE_ACCOUNT_KEY",
+            wrong_key: WRONG_KEY.to_owned(),
         };
         wait_until("Azurite", async || {
             TcpStream::connect(("127.0.0.1", port)).is_ok()
@@ -146,6 +152,34 @@ impl ObjectStore {
         let mut create = Command::new("node");
         create.args(["--eval", CREATE_CONTAINER, &store.endpoint, AZURE_KEY]);
         assert!(create.status().unwrap().success());
+        store
+    }
+
+    pub async fn gcs_emulator() -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        fs::create_dir(directory.path().join("secret")).unwrap();
+        let program = directory.path().join("gcs-emulator");
+        let mut go = tools::GCS_EMULATOR.go("build").unwrap();
+        assert!(go.arg("-o").arg(&program).status().unwrap().success());
+        let (port, key_file) = (free_port(), "GOOGLE_SERVICE_ACCOUNT_KEY");
+        let address = format!("127.0.0.1:{port}");
+        let mut command = Command::new(program);
+        command.args([&format!("secret/{key_file}"), "wrong-key", &address]);
+        let mut store = Self {
+            process: spawn(&mut command, directory.path()),
+            command,
+            port,
+            directory,
+            url: "gs://backups/prod",
+            endpoint: format!("http://{address}"),
+            key_file,
+            wrong_key: String::new(),
+        };
+        wait_until("the emulator", async || {
+            TcpStream::connect(&address).is_ok()
+        })
+        .await;
+        store.wrong_key = fs::read_to_string(store.directory.path().join("wrong-key")).unwrap();
         store
     }
 
