@@ -26,6 +26,7 @@ use crate::shared::fleet::operator::stopped_notice;
 use crate::shared::fleet::summary::{Summary, Surroundings};
 use crate::shared::fleet::{Scope, watch_terminating_namespaces};
 use crate::shared::invocation::Invocation;
+use crate::shared::operator::resolve;
 use crate::shared::output::{print_json, print_operator_text};
 use text::View;
 
@@ -73,10 +74,16 @@ pub(crate) async fn run(
         print_json(out, &cluster.status).await?;
     } else {
         // The permissions for the operator, Events, Leases and namespaces are optional.
+        let scope = Scope {
+            namespace: Some(invocation.namespace.clone()),
+            name: Some(name.clone()),
+            operator_namespace: resolve(backend, &invocation.namespace, &args.operator_namespace)
+                .await,
+        };
         let mut leases = scope.watch_leases(backend, Updates::None);
         let mut namespaces = watch_terminating_namespaces(backend, Updates::None);
         let target = invocation.object_ref(name);
-        let response = query_operator(backend, target, &args.operator_namespace).await;
+        let response = query_operator(backend, target, &scope.operator_namespace).await;
         let events = objects.list::<Event>("").await.unwrap_or_default();
         drop(leases.wait_for(Feed::has_answered).await);
         drop(namespaces.wait_for(Feed::has_answered).await);

@@ -184,6 +184,36 @@ fn the_headline_names_failing_logins_and_a_terminating_namespace() {
 }
 
 #[test]
+fn only_an_outage_hides_stalled_archiving_and_nothing_hides_an_overdue_backup() {
+    for (situation, available, shows_archiving) in [
+        ("Degraded", "True", true),
+        ("Paused", "True", true),
+        ("NoPrimary", "False", false),
+    ] {
+        let conditions = [
+            ["Available", available, situation, "Details."],
+            ["Archiving", "False", "MySQLError", "No archive."],
+            ["BackedUp", "False", "Overdue", "No backup."],
+        ];
+        let cluster = fixtures::cluster("shop", situation, &conditions);
+        let text = render(cluster, &Feed::default(), false);
+        assert_eq!(
+            (text.contains("No archive."), text.contains("No backup.")),
+            (shows_archiving, true),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn says_that_a_deletion_is_stuck() {
+    let mut cluster = fixtures::cluster("shop", "Deleting", &[]);
+    cluster["metadata"]["deletionTimestamp"] = json!("2026-12-24T11:00:00Z");
+    let text = render(cluster, &Feed::default(), false);
+    assert!(text.contains("has not finished after 10 minutes"), "{text}");
+}
+
+#[test]
 fn names_what_a_drain_waits_for() {
     for (limit_reached, expected) in [
         (

@@ -105,12 +105,25 @@ impl View<'_> {
         find_condition(self.cluster, kind).is_some_and(|it| it.status == "False")
     }
 
+    /// The messages of the conditions that the line `impact` stands for.
+    fn omitted_messages<'a>(&self, status: &'a MySQLClusterStatus) -> Vec<&'a str> {
+        if self.verbose || status.situation.as_deref() == Some("Healthy") {
+            return Vec::new();
+        }
+        let conditions = status.conditions.iter();
+        conditions
+            .filter(|it| follows_from_outage(it))
+            .filter(|it| match it.type_.as_str() {
+                "Durable" | "FailoverPossible" => true,
+                "Archiving" => self.is_false("Available"),
+                _ => false,
+            })
+            .map(|it| &*it.message)
+            .collect()
+    }
+
     fn paragraphs(&self, status: &MySQLClusterStatus) -> Vec<String> {
-        let is_healthy = status.situation.as_deref() == Some("Healthy");
-        let consequences = status.conditions.iter();
-        let consequences =
-            consequences.filter(|it| !is_healthy && !self.verbose && follows_from_outage(it));
-        let consequences: Vec<&str> = consequences.map(|it| &*it.message).collect();
+        let consequences = self.omitted_messages(status);
         // A deletion explains all the rest.
         let deletion = self
             .problems
@@ -121,7 +134,10 @@ impl View<'_> {
         }
         let mut messages: Vec<String> = self.stopped.iter().chain(&status.why).cloned().collect();
         let problems = self.problems.iter().filter(|it| {
-            Some(&it.reason) != status.situation.as_ref() && !consequences.contains(&&*it.message)
+            // `status.why` describes the situation, but not that a deletion is stuck.
+            let is_stuck = it.reason == "Deleting" && it.level <= Level::Warning;
+            let is_situation = Some(&it.reason) == status.situation.as_ref() && !is_stuck;
+            !is_situation && !consequences.contains(&&*it.message)
         });
         messages.extend(problems.map(|problem| {
             let is_warning = status.warnings.iter().any(|it| it.reason == problem.reason);
