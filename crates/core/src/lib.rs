@@ -35,5 +35,6 @@ pub use observed::{Instance, Observed, Seen};
 pub use plan::{Plan, plan, plan_classified};
 pub use record::{Epoch, Member, Ordinal, Record, Version};
 pub use replication::classified::Classified;
+pub use replication::rollout::is_only_instance_restarting;
 pub use situation::{Judgement, Situation, judge, judge_classified, pending_scale_down_reason};
 pub use storage::retention::{Deletable, retention_seconds};

@@ -183,6 +183,10 @@ impl Render for PendingChange {
                 "{} is running with an outdated spec and will be restarted.",
                 observed.name(*instance)
             ),
+            Self::OnlyInstanceRestarting => format!(
+                "The only instance {primary} is restarting for a spec change, which interrupts \
+                 service until its new Pod is ready."
+            ),
             Self::RestartWaits(instance) => format!(
                 "The rolling update is waiting to restart {}.",
                 observed.name(*instance)

@@ -5,6 +5,7 @@ use std::fmt;
 use super::{Render, per_instance, primary_name, terminated};
 use crate::observed::Observed;
 use crate::reason::{ContactFailure, PrimaryFailure, PrimaryReason, ResumeBlocker};
+use crate::replication::rollout::only_instance;
 
 impl fmt::Display for ContactFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -43,6 +44,10 @@ impl Render for PrimaryFailure {
                 "The operator cannot reach the primary {primary}, so its state is unknown. Cause: \
                  {}",
                 terminated(cause)
+            ),
+            Self::WithinTimeout(symptom) if only_instance(observed).is_some() => format!(
+                "{} It is the only instance, and may be restarting.",
+                symptom.render(observed)
             ),
             Self::WithinTimeout(symptom) => format!(
                 "{} Failover is considered after {timeout} s without contact.",

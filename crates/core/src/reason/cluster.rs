@@ -52,6 +52,7 @@ pub enum ServingReason {
 pub enum PendingChange {
     RollingUpdate { outdated: usize },
     Restart(Ordinal),
+    OnlyInstanceRestarting,
     RestartWaits(Ordinal),
     RestartByHand(Ordinal),
     SwitchoverByHand(Ordinal),

@@ -1,12 +1,13 @@
 //! Finds outdated Pods and chooses the next one to restart.
 
-use crate::observed::{Observed, Pod};
+use crate::observed::{Observed, Pod, Seen};
 use crate::record::Ordinal;
 use crate::replication::classified::Classified;
 use crate::replication::disruption::{
     DisruptionBlocker, check_disruption, check_update, is_behind,
 };
 use crate::replication::replica_state::ReplicaState;
+use crate::replication::switchover::is_primary_pod_deleted;
 use crate::requests::manual_fence;
 use crate::storage::terminating_pvc;
 
@@ -96,4 +97,25 @@ pub(crate) fn primary_is_last_outdated(observed: &Classified<'_>) -> bool {
     outdated == [primary]
         && observed.spec.replicas > 1
         && check_disruption(observed, primary).is_ok()
+}
+
+/// The primary, if no other instance could take over from it.
+pub(crate) fn only_instance(observed: &Observed) -> Option<Ordinal> {
+    let primary = observed.record.primary_ordinal()?;
+    let is_alone = observed.spec.replicas == 1 && observed.record.ackers.is_empty();
+    (is_alone && !observed.is_surplus(primary)).then_some(primary)
+}
+
+/// Whether the outdated Pod of the only instance is shutting down. Used only for reporting. A Pod
+/// that stays after its agent fell silent, or takes its PVC with it, is not a routine restart.
+pub fn is_only_instance_restarting(observed: &Observed) -> bool {
+    let Some(instance) = only_instance(observed).and_then(|it| observed.instances.get(&it)) else {
+        return false;
+    };
+    let is_silent = matches!(&instance.agent, Seen::Unknown(failure)
+        if failure.milliseconds >= observed.spec.silence_milliseconds);
+    instance.pod.present().is_some_and(|pod| pod.outdated)
+        && instance.pvc.present().is_some_and(|pvc| !pvc.deleting)
+        && is_primary_pod_deleted(observed)
+        && !is_silent
 }

@@ -12,7 +12,7 @@ use crate::message::Render;
 use crate::observed::{Agent, Mysqld, Observed, OperatingMode, Seen};
 use crate::reason::{
     ContactFailure, DataLossReason, FailedStarts, FailoverReason, InstanceReason, LifecycleReason,
-    PrimaryReason, Reason, StandbyReason, SwitchoverReason,
+    PendingChange, PrimaryReason, Reason, StandbyReason, SwitchoverReason,
 };
 use crate::record::{Bootstrap, Member, Transition, TransitionPhase};
 use crate::replication::binlog_filter::active_filter_reason;
@@ -27,6 +27,7 @@ use crate::replication::primary_health::{
     unverified_adoption_reason,
 };
 use crate::replication::replica_state::ReplicaState;
+use crate::replication::rollout::is_only_instance_restarting;
 use crate::replication::semisync::{
     Fenced, FencingShortfall, attached_ackers, electable_non_members, replica_ordinals,
 };
@@ -140,7 +141,7 @@ pub fn judge_classified(observed: &Classified<'_>) -> Judgement {
 }
 
 fn diagnose(observed: &Classified<'_>) -> Diagnosis {
-    let diagnosis = first_matching_situation(observed);
+    let diagnosis = explain_planned_restart(observed, first_matching_situation(observed));
     let situation = diagnosis.situation;
     let is_stopped = matches!(situation, Situation::Deleting | Situation::Offline);
     // A slow volume can explain a delay in any situation.
@@ -154,6 +155,19 @@ fn diagnose(observed: &Classified<'_>) -> Diagnosis {
         .with(slow)
         .with(terminating)
         .with(annotations::annotation_problems(observed, situation))
+}
+
+/// Reports the restart of the only instance instead of the symptoms of its shutdown. The situation
+/// stays, because the plan depends on it.
+fn explain_planned_restart(observed: &Observed, diagnosis: Diagnosis) -> Diagnosis {
+    let is_symptom = matches!(
+        diagnosis.situation,
+        Situation::Degraded | Situation::Opening | Situation::Resuming | Situation::PrimaryUnclear
+    );
+    if is_symptom && is_only_instance_restarting(observed) {
+        return Diagnosis::new(diagnosis.situation, PendingChange::OnlyInstanceRestarting);
+    }
+    diagnosis
 }
 
 /// Whether `reason` is among the reasons for the cluster's situation.

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use api::{MySQLCluster, PrimaryChangeStatus};
 use katazuke_core::record::{Ordinal, Record, TransitionPhase, TransitionType};
 use katazuke_core::replication::switchover::switchover_cause;
-use katazuke_core::{Action, Observed, Plan, notation};
+use katazuke_core::{Action, Observed, Plan, is_only_instance_restarting, notation};
+use wire::RejectionReason;
 
 use super::backoff::is_paced_after_success;
 use super::delays::ActionDelays;
@@ -152,6 +153,10 @@ impl ActionResults {
         let Some(event) = events::action_event(observed, executed) else {
             return;
         };
+        if is_refused_for_restart(observed, executed) {
+            delays.record_failure(observed, executed, &event.event.message);
+            return;
+        }
         let has_failed = matches!(
             executed.result,
             Err(_) | Ok(ActionOutcome::Refused { .. } | ActionOutcome::Failed(_))
@@ -169,6 +174,19 @@ impl ActionResults {
     }
 }
 
+/// The plan still tries to open or start the only instance while its Pod shuts down for a spec
+/// change. The agent's refusal is then expected, and only logged.
+fn is_refused_for_restart(observed: &Observed, executed: &ExecutedAction<'_>) -> bool {
+    let is_wrong_state = matches!(
+        executed.result,
+        Ok(ActionOutcome::Refused {
+            precondition: RejectionReason::WrongState,
+            ..
+        })
+    );
+    is_wrong_state && is_only_instance_restarting(observed)
+}
+
 fn log_result(cluster: &str, executed: &ExecutedAction<'_>) {
     let action = notation::format_plan(cluster, &Plan::Do(vec![executed.action.clone()]));
     let action = action.trim_end();
@@ -177,5 +195,43 @@ fn log_result(cluster: &str, executed: &ExecutedAction<'_>) {
     match &executed.result {
         Ok(result) => tracing::info!(action, milliseconds, %result, "action finished"),
         Err(error) => tracing::info!(action, milliseconds, %error, "action failed"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use katazuke_core::AgentCommand;
+    use tokio::time::Instant;
+
+    use super::*;
+
+    #[test]
+    fn reports_refusal_except_in_planned_restart() {
+        let is_reported = |pod: &str, precondition| {
+            let snapshot =
+                format!("spec: replicas=1\nrecord: v=2 e=1 primary=0/a k=0\nshop-0: gated=a {pod}");
+            let observed = scenario::parse_snapshot(&snapshot).unwrap();
+            let action = Action::SendCommand {
+                to: Ordinal(0),
+                uuid: None,
+                command: AgentCommand::Resume,
+            };
+            let executed = ExecutedAction {
+                action: &action,
+                result: Ok(ActionOutcome::Refused {
+                    precondition,
+                    message: "refused".to_owned(),
+                }),
+                started_at: Instant::now(),
+                finished_at: Instant::now(),
+            };
+            !is_refused_for_restart(&observed, &executed)
+        };
+        assert!(!is_reported(
+            "outdated deleting",
+            RejectionReason::WrongState
+        ));
+        assert!(is_reported("outdated deleting", RejectionReason::NotMe));
+        assert!(is_reported("outdated", RejectionReason::WrongState));
     }
 }

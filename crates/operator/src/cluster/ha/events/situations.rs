@@ -1,6 +1,6 @@
 //! Events for changes of the cluster's situation.
 
-use katazuke_core::{Judgement, Observed, Situation};
+use katazuke_core::{Judgement, Observed, Situation, is_only_instance_restarting};
 
 use super::{HaEvent, cluster_event};
 use crate::events::EventReason;
@@ -22,6 +22,7 @@ pub(crate) fn situation_change_event(
         Situation::AckedDataUncertain => EventReason::AckedDataUncertain,
         Situation::ApplierBroken => EventReason::ApplierBroken,
         Situation::Blocked => EventReason::Blocked,
+        Situation::PrimaryUnclear if is_only_instance_restarting(observed) => return None,
         Situation::PrimaryUnclear => EventReason::PrimarySuspected,
         Situation::Resuming if is_first_start(previous, observed) => return None,
         Situation::Resuming => EventReason::ResumeStarted,
@@ -53,6 +54,23 @@ mod tests {
     use katazuke_core::judge;
 
     use super::*;
+
+    #[test]
+    fn suspects_only_instance_except_in_planned_restart() {
+        let emitted = |instance: &str| {
+            let snapshot =
+                format!("spec: replicas=1\nrecord: v=2 e=1 primary=0/a k=0\nshop-0: {instance}\n");
+            let observed = scenario::parse_snapshot(&snapshot).unwrap();
+            let judgement = judge(&observed);
+            assert_eq!(judgement.situation, Situation::PrimaryUnclear);
+            situation_change_event(Some("Resuming"), &observed, &judgement)
+                .map(|emitted| emitted.event.reason)
+        };
+        let suspected = Some(EventReason::PrimarySuspected);
+        assert_eq!(emitted("silent=1s outdated deleting"), None);
+        assert_eq!(emitted("silent=1s outdated"), suspected);
+        assert_eq!(emitted("silent=60s outdated deleting"), suspected);
+    }
 
     #[test]
     fn reports_resume_except_after_bootstrap() {
