@@ -242,10 +242,10 @@ const EXPECTATIONS_HEADER: &str = "
 A drill's `hypothesis` overrides these defaults. Blast class 1 affects one replica, 2 the
 primary, and 3 several instances or the operator.
 
-The table assumes `spec.failover.silenceSeconds: 5`. Each additional second allows one more
-second of write downtime for `FreezeMysqld`, and two for `CutReplication`. A freeze of at most
+The table assumes `spec.failover.silenceSeconds: 5`. Each additional second adds one second
+to the write gap for `FreezeMysqld`, and two for `CutReplication`. A freeze of at most
 `silenceSeconds` plus 5 seconds need not cause a failover.
 
-| Scenario | Option | Blast class | Primary | Maximum write downtime | Healthy within |
+| Scenario | Option | Blast class | Primary | Maximum write gap | Healthy within |
 |---|---|---|---|---|---|
 ";

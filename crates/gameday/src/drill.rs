@@ -15,7 +15,7 @@ use crate::duration::parse_duration;
 pub struct ParsedRunTemplate {
     /// How long the cluster must be steady before each drill.
     pub steady_for: SignedDuration,
-    /// The write downtime after which the run ends with a failure.
+    /// The write gap after which the run ends with a failure.
     pub abort_after: SignedDuration,
     /// The drills, in execution order.
     pub drills: Vec<Drill>,

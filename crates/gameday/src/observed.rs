@@ -159,7 +159,7 @@ pub struct WriteStats {
     pub last_acknowledged: Option<Timestamp>,
     /// Totals since the latest drill started, or of all writes before the first drill.
     pub writes: WriteStatistics,
-    /// The end of the longest write downtime in that period.
+    /// The end of the longest write gap in that period.
     pub available_again: Option<Timestamp>,
 }
 

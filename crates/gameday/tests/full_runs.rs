@@ -87,9 +87,9 @@ fn restarts_replicas_first() {
 
         Cluster shop, seed 1, from 2026-01-06T01:00:00Z to 2026-01-06T01:02:32Z.
 
-        Writes: 7600 attempted, 7600 acknowledged, 0 with unknown outcome. Lost writes: 0. Longest write downtime: 0 ms. Longest application downtime: 0 ms.
+        Writes: 7600 attempted, 7600 acknowledged, 0 with unknown outcome. Lost writes: 0. Longest write gap: 0 ms. Longest application downtime: 0 ms.
 
-        | Drill | Scenario | Targets | Verdict | Injected | Detected | Decided | Promoted | First write | Healthy | Write downtime | Application downtime | Acknowledged | Unknown |
+        | Drill | Scenario | Targets | Verdict | Injected | Detected | Decided | Promoted | First write | Healthy | Write gap | Application downtime | Acknowledged | Unknown |
         |---|---|---|---|---|---|---|---|---|---|---|---|---|---|
         | restart | RestartEveryServer | shop-1, shop-2, shop-0 | Pass | +0 s | +0 s | +29 s | +29 s | – | +32 s | 0 ms | 0 ms | 5100 | 0 |
 
@@ -346,11 +346,11 @@ fn missing_failover_fails_run_and_reverts_freeze() {
             60   record Injecting: Drill freeze is in progress.
             60   Freeze { seconds: 120 } shop-0
             60   record Recovering: Drill freeze is in progress.
-            120  record Undoing: Writes were unavailable for more than 1m.
+            120  record Undoing: The write gap exceeded 1m.
             120  undo shop-0
-            120  record Verifying: Writes were unavailable for more than 1m.
+            120  record Verifying: The write gap exceeded 1m.
             120  verify
-            120  record Finished: Writes were unavailable for more than 1m.
+            120  record Finished: The write gap exceeded 1m.
             120  finalize
         "#]],
     );

@@ -28,7 +28,7 @@ fn failure_between_drills_counts_against_previous_drill() {
     let cases: [(&[usize], &str); 2] = [
         (
             &[0, 1, 2],
-            "Drill kill failed after initial recovery. Writes were unavailable for 31000 ms (limit 30s).",
+            "Drill kill failed after initial recovery. The write gap was 31000 ms (limit 30s).",
         ),
         (
             &[2],

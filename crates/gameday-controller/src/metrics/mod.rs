@@ -342,7 +342,7 @@ impl Collector for ResourceCache {
         let help = "Acknowledged writes lost in the last run";
         encode_gauge(output, "last_lost_writes", help, lost)?;
         let gap = last().filter_map(|(key, last)| Some((key, None, last.unavailable_seconds?)));
-        let help = "Longest write downtime in the last run";
+        let help = "Longest write gap in the last run";
         encode_gauge(output, "last_unavailable_seconds", help, gap)?;
         let recovery = last().filter_map(|(key, last)| Some((key, None, last.recovery_seconds?)));
         let help = "Longest time from a fault until the cluster was Healthy in the last run";

@@ -82,10 +82,7 @@ fn plan_active_drill(
     let limit = template.abort_after;
     let is_too_long = |last: Timestamp| observed.now.duration_since(last) > limit;
     if stats.last_acknowledged.is_none_or(is_too_long) {
-        let reason = format!(
-            "Writes were unavailable for more than {}.",
-            format_duration(limit)
-        );
+        let reason = format!("The write gap exceeded {}.", format_duration(limit));
         return finish::end_with_verdict(observed, status, Verdict::Fail, reason);
     }
     let Some(drill) = template.latest_drill(&status) else {

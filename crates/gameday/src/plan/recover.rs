@@ -220,11 +220,11 @@ fn unmet_expectations(expected: &DrillExpectations, record: &DrillRecord) -> Vec
         }
         ExpectedPrimary::Changes | ExpectedPrimary::Stays | ExpectedPrimary::Either => None,
     };
-    let writes = excess_write_downtime(expected, record.writes.unwrap_or_default());
+    let writes = excess_write_gap(expected, record.writes.unwrap_or_default());
     primary.into_iter().chain(writes).collect()
 }
 
-pub(super) fn excess_write_downtime(
+pub(super) fn excess_write_gap(
     expected: &DrillExpectations,
     writes: WriteStatistics,
 ) -> Option<String> {
@@ -233,7 +233,7 @@ pub(super) fn excess_write_downtime(
     let too_long = i128::from(unavailable) > limit.as_millis();
     too_long.then(|| {
         format!(
-            "Writes were unavailable for {unavailable} ms (limit {}).",
+            "The write gap was {unavailable} ms (limit {}).",
             format_duration(limit)
         )
     })

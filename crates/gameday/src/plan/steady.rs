@@ -4,7 +4,7 @@
 use api::{DrillRecord, FaultRecord, GameDayRunStatus, RunPhase, Verdict};
 use jiff::{SignedDuration, Timestamp};
 
-use super::recover::{excess_write_downtime, record_write_stats};
+use super::recover::{excess_write_gap, record_write_stats};
 use super::{PhasePlan, finish, status_timestamp};
 use crate::action::{Action, PlanStep};
 use crate::drill::Drill;
@@ -86,7 +86,7 @@ fn failure_after_recovery(
     let PermittedRun { cluster, template } = permit;
     let Drill { name, expected, .. } = template.latest_drill(status)?;
     if let WriterStatus::Running(stats) = &observed.writer
-        && let Some(outage) = excess_write_downtime(expected, stats.writes)
+        && let Some(outage) = excess_write_gap(expected, stats.writes)
     {
         return Some(format!(
             "Drill {name} failed after initial recovery. {outage}"

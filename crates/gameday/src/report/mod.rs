@@ -70,7 +70,7 @@ pub fn render_markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunSta
 }
 
 const DRILL_TABLE_HEADER: &str = "\n| Drill | Scenario | Targets | Verdict | Injected | Detected | Decided | Promoted | \
-     First write | Healthy | Write downtime | Application downtime | Acknowledged | Unknown \
+     First write | Healthy | Write gap | Application downtime | Acknowledged | Unknown \
      |\n|---|---|---|---|---|---|---|---|---|---|---|---|---|---|\n";
 
 /// Without this note, the table could suggest that two servers accepted writes at once.
@@ -136,7 +136,7 @@ fn render_write_summary(writes: &WriteStatistics) -> String {
         .unwrap_or_default();
     format!(
         "\nWrites: {attempted} attempted, {acknowledged} acknowledged, {unknown} with unknown \
-         outcome. Lost writes: {lost}. Longest write downtime: {unavailable_milliseconds} ms.\
+         outcome. Lost writes: {lost}. Longest write gap: {unavailable_milliseconds} ms.\
          {application}\n"
     )
 }
