@@ -30,7 +30,7 @@
       action: "[Demote one](../runbooks/KatazukeTwoWriters.md)."
     - names: [Unseen]
       meaning: No operator has reconciled the resource.
-      action: Check the operator's Pods and its `--watch-namespace`.
+      action: Check the operator's Pods and its `KATAZUKE_WATCH_NAMESPACE`.
     - names: [ShardInactive]
       meaning: No operator leads the cluster's [shard](../guide/fleet.md#shards). MySQL keeps running without failover.
       action: Start that operator, or correct the label.
@@ -134,8 +134,8 @@
       meaning: The operator discards the damaged relay logs and fetches them again.
       action: Check the disk.
     - names: [LacksRows]
-      meaning: A replication filter skipped rows, so the operator re-clones the instance onto a new PVC.
-      action: Use filters only on external replicas.
+      meaning: A replication filter skipped rows, so the instance needs a new clone.
+      action: Rebuild it if the message asks. Filter only on external replicas.
     - names: [Errant]
       meaning: The instance has transactions that the primary lacks and no client saw commit. They are saved and rolled back.
     - names: [ErrantUnproven]
@@ -237,7 +237,7 @@
       action: Correct the named Secret.
     - names: [CertificateFailed]
       meaning: The operator could not issue a certificate.
-      action: Check the CA Secret and the clock, as the message says.
+      action: Check the CA Secret and the clock.
     - names: [AuthorityExpired]
       meaning: The cluster's CA has expired. Existing connections continue.
       action: "[Replace the CA](../runbooks/KatazukeCertificateEnding.md)."
@@ -258,7 +258,7 @@
       action: Correct the name, or create the class.
     - names: [StorageClassUnknown]
       meaning: The operator may not read the StorageClass of a volume replacement.
-      action: Bind any PVC of that class in the namespace.
+      action: Check the name, then bind a PVC of that class.
     - names: [VolumesLarger, VolumeClassDiffers]
       meaning: PVCs are larger than the spec says, or have another class. The condition stays True.
       action: Correct the spec, or [replace the volumes](../guide/storage.md#change-the-class-or-shrink-volumes).
@@ -279,7 +279,7 @@
       action: Stop the other writer.
     - names: [FieldTaken, FieldPutBack, SettingPutBack]
       meaning: The operator took over a safety-critical field, or reverted a change to a field or to an enforced MySQL variable.
-      action: Make such changes in the spec.
+      action: Use the spec's field, if one exists.
 
 - title: Volume expansion and drains
   entries:
@@ -385,7 +385,7 @@
       action: Upgrade the Helm release, or apply all of `deploy/`.
     - names: [ArchiverUnavailable]
       meaning: The archiver's Pod does not run or answer.
-      action: Correct the cause in the message, such as a missing Secret.
+      action: Correct the cause in the message.
     - names: [Lagging, ArchiveBehind]
       meaning: The archive lacks recent transactions of the primary or of a new backup.
       action: Check the archiver's log and the store's throughput.
@@ -455,7 +455,7 @@
       action: Set `spec.paused` to `false`, or correct the problem in `Reconciled`.
     - names: [EncryptionTurnedOff]
       meaning: New backups are no longer encrypted.
-      action: Unless you intend that, set `encryptionSecretName` again.
+      action: Set `encryptionSecretName` again, or keep the keys for older backups.
     - names: [RecoveryKeyRemoved]
       meaning: A recovery key no longer decrypts new backups.
       action: Put it back in `recipients`, or [add another](../guide/encryption.md#add-a-recovery-key).
@@ -482,13 +482,13 @@
       meaning: The store has no former cluster to restore, so the cluster starts empty.
     - names: [PredecessorMissing]
       meaning: "`requirePredecessor` is set, but the store has no former cluster."
-      action: Correct the store, namespace or name. On a first start, remove the field.
+      action: Correct the store, namespace or name. To start empty, remove the field.
     - names: [PredecessorRunning]
       meaning: A cluster with this name still archives, perhaps in another Kubernetes cluster.
-      action: Stop it, or use separate prefixes.
+      action: Stop it, or use another `spec.backup.store.url`.
     - names: [PredecessorNotBackedUp]
       meaning: A newer cluster took writes, but was lost before its first backup.
-      action: Adopt its volumes, or list it in `ignore-backups`.
+      action: Adopt its volumes. **Listing it in `ignore-backups` abandons those writes.**
     - names: [PredecessorAmbiguous]
       meaning: The newest former cluster started empty, or two ran at once.
       action: List the unwanted one in `ignore-backups`.
@@ -497,18 +497,18 @@
       action: Restore them, or list that cluster in `ignore-backups`.
     - names: [VolumeExists]
       meaning: PVCs of a deleted cluster exist, and may be newer than the archive.
-      action: "[Adopt them, or set `ignore-volumes`](../guide/deletion.md#reuse-retained-volumes)."
+      action: "[Adopt them, or set `ignore-volumes`](../guide/deletion.md#reuse-retained-volumes) to restore a backup."
     - names: [VolumeInUse]
       meaning: An agent or another restore is using the volume.
     - names: [VolumeLost]
       meaning: The volume with the restored data is gone.
-      action: Create the cluster again, as the message says.
+      action: Delete and recreate the cluster.
     - names: [TargetNotArchived, ArchiveStopped]
       meaning: The target lies beyond the end of the archive, which may have stopped advancing.
       action: Repair archiving, or choose an earlier target.
     - names: [TargetUnreachable]
       meaning: The backups cannot produce the requested state.
-      action: Correct the target, image or settings as the message says.
+      action: Correct the named target, image or setting.
     - names: [BackupExpired]
       meaning: The backup was deleted during the restore, which is retried.
       action: If this recurs, raise the source's `keepFor`.
@@ -562,7 +562,7 @@
       action: "[Stop the writers](../guide/migrate.md#if-the-promotion-is-postponed)."
     - names: [SourceIsPrimary]
       meaning: "The condition exists only while it is False: the source is a replica, which prevents the promotion."
-      action: Point `spec.source` at the primary.
+      action: Point `spec.source.host` at the primary.
     - names: [SourceIgnored]
       meaning: The cluster accepts writes despite `spec.source`.
       action: "[Decide which cluster is the primary](../runbooks/KatazukeSourceIgnored.md)."
@@ -598,7 +598,7 @@
       action: Change them on the source.
     - names: [FullTextParserMissing, SourceExtensionsMissing, SourceAccountsLackPlugin]
       meaning: The cluster lacks a parser, plugin, component or function that the source uses.
-      action: Use an image with the library, and add plugins to `plugin_load_add`.
+      action: Use an image with the library, and set `plugin_load_add` or `spec.components`.
     - names: [ReferenceSystemMissing, LoadableFunctionMissing]
       meaning: A logical copy cannot create objects that use a user-defined spatial reference system or a loadable function.
       action: Use a clone, or change the objects.
@@ -634,7 +634,7 @@
       action: Use a password and `REQUIRE SSL`.
     - names: [SourceAccountsBypassFencing]
       meaning: Accounts with `SUPER` or `CONNECTION_ADMIN` can read stale data during a failover, and write despite `read_only`.
-      action: Revoke these privileges.
+      action: Revoke them from application accounts.
     - names: [SourcePrivilegesMissing]
       meaning: Accounts have privileges that the cluster lacks. Granting one on the source after the copy stops replication.
     - names: [SourceAppAccountConflicts, SourceAppAccountShared]
@@ -848,7 +848,7 @@
       meaning: A Pod cannot start.
       action: Correct the cause in the Event.
     - names: [TailArchived, TailTrimmed]
-      meaning: Unacknowledged transactions were saved and [rolled back](kubectl-plugin.md#rolled-back).
+      meaning: Errant transactions were saved and [rolled back](kubectl-plugin.md#rolled-back).
     - names: [TailKept, TailDropped]
       meaning: A file of rolled-back transactions was saved or deleted.
     - names: [ErrantReconciled]
@@ -860,7 +860,7 @@
     - names: [VolumeGivenUp, VolumeDeleted]
       meaning: A PVC was marked for deletion, or deleted.
     - names: [VolumeStillProtected]
-      meaning: A [label](../guide/deletion.md#protection) blocks the deletion of a PVC and its namespace. **Removing it lets the data be deleted.**
+      meaning: A [label](../guide/deletion.md#protection) blocks the deletion of a PVC and its namespace. **Removing it permanently deletes the data.**
     - names: [MaintenancePostponed, MaintenanceStarted]
       meaning: Work waits for the [maintenance window](../guide/upgrade.md#maintenance-windows), or starts.
     - names: [ObjectCreated, ObjectDeleted, CertificateRenewed]
@@ -1004,7 +1004,7 @@
     - names: [trust]
       meaning: Declares [one instance's rows correct](../guide/consistency.md#decide-which-rows-are-correct).
     - names: [rebuild]
-      meaning: "[Re-clones an instance](../guide/storage.md#replace-a-volume) onto a new PVC, and retains the old one."
+      meaning: "[Re-clones an instance](../guide/storage.md#replace-a-volume) onto a new PVC. The old one [expires](../guide/deletion.md#volumes-that-were-replaced)."
     - names: [switchover]
       meaning: Requests a [switchover](../guide/scale.md#switch-over). The value is a new ID and an optional target, as in `maintenance-1 to=shop-1`.
     - names: [fenced]
