@@ -330,6 +330,9 @@ fn follows_another_cluster_across_its_failover_and_reports_a_divergence() {
     assert!(promotion_error(&standby, &[]).contains("has diverged"));
     assert!(promotion_error(&standby, &["--force"]).contains("permanently loses"));
     run(standby.plugin_command("promote").args(["--force", "--yes"])).unwrap();
+    standby.wait_for_problem(&["TwoWriters", "remove spec.source"]);
+    let patch = json!({"spec": {"source": null}});
+    test_bed().patch_cluster(&standby.name, patch).unwrap();
     standby.wait_until_healthy();
     standby.app_sql("INSERT INTO t VALUES (4)");
     wait_for_ids(&standby, "1,2,3,4");
