@@ -21,7 +21,8 @@ const DATA_OPTIONS: [&str; 6] = [
     "innodb_directories",
     "early_plugin_load",
 ];
-const LOG_SERVICES: &str = "log_error_services";
+pub const LOG_SERVICES: &str = "log_error_services";
+const PRIORITY_FILTER: &str = "log_filter_internal";
 const TRADITIONAL_SINK: &str = "log_sink_internal";
 /// A clone donor fails with a smaller `max_allowed_packet`.
 const PACKET_BYTES_MIN: u64 = 2 << 20;
@@ -120,15 +121,8 @@ impl OptionFile {
                 &PACKET_BYTES_MIN.to_string(),
             ));
         }
-        // The agent recognizes a shutdown only in the traditional format of the error log.
-        let services = self.get(LOG_SERVICES);
-        if let Some(list) = services.filter(|it| !it.to_lowercase().contains(TRADITIONAL_SINK)) {
-            let names = list
-                .split([',', ';'])
-                .map(str::trim)
-                .filter(|it| !it.is_empty());
-            let names: Vec<&str> = names.chain([TRADITIONAL_SINK]).collect();
-            settings.push(Setting::new(LOG_SERVICES, &names.join(";")));
+        if let Some(list) = self.get(LOG_SERVICES).and_then(corrected_log_services) {
+            settings.push(Setting::new(LOG_SERVICES, &list));
         }
         Self { settings }
     }
@@ -229,6 +223,23 @@ fn takes_argument(flag: &str) -> bool {
     !matches!(flag, "ansi" | "core_file") && !prefixes.iter().any(|it| flag.starts_with(it))
 }
 
+/// Returns a replacement if this `log_error_services` can hide a shutdown from the agent, which
+/// reads only the traditional format. Only the priority filter always passes system messages.
+pub fn corrected_log_services(list: &str) -> Option<String> {
+    let list = list.to_lowercase();
+    let names = list.split([',', ';', ' ']).map(str::trim);
+    let is_sink = |name: &&str| name.starts_with("log_sink_");
+    let is_harmless = |name: &&str| is_sink(name) || ["", PRIORITY_FILTER].contains(name);
+    let mut reached = names.clone().take_while(is_harmless);
+    if reached.any(|name| name == TRADITIONAL_SINK) {
+        return None;
+    }
+    let mut corrected = vec![PRIORITY_FILTER];
+    corrected.extend(names.filter(|name| is_sink(name) && *name != TRADITIONAL_SINK));
+    corrected.push(TRADITIONAL_SINK);
+    Some(corrected.join(";"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -256,6 +267,14 @@ mod tests {
             (
                 "log_sink_internal,log_sink_json",
                 "log_sink_internal,log_sink_json",
+            ),
+            (
+                "log_filter_dragnet; log_sink_internal",
+                "log_filter_internal;log_sink_internal",
+            ),
+            (
+                "log_sink_internal; log_filter_dragnet; log_sink_json",
+                "log_sink_internal; log_filter_dragnet; log_sink_json",
             ),
         ] {
             let file = OptionFile::parse(&format!("log-error-services = {list}"));
