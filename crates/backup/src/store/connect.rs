@@ -11,6 +11,7 @@ use object_store::{
     local::LocalFileSystem,
     path::Path,
 };
+use serde_json::Value;
 
 use crate::{
     error::BackupError,
@@ -226,7 +227,16 @@ fn google(
     if options.workload_identity {
         return Ok(builder);
     }
-    Ok(builder.with_service_account_key(secret.require("GOOGLE_SERVICE_ACCOUNT_KEY")?))
+    let key = secret.require("GOOGLE_SERVICE_ACCOUNT_KEY")?;
+    // object_store's error would quote a key file that is one JSON string.
+    if !serde_json::from_str::<Value>(&key).is_ok_and(|it| it["private_key"].is_string()) {
+        return Err(BackupError::Credentials(format!(
+            "GOOGLE_SERVICE_ACCOUNT_KEY in the Secret for {} is not the JSON key file of a service \
+             account. Store the file as it is, without quotes or further Base64 encoding",
+            secret.url
+        )));
+    }
+    Ok(builder.with_service_account_key(key))
 }
 
 /// The HTTP client reads `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` by itself.
