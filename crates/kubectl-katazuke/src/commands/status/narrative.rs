@@ -8,6 +8,8 @@ struct Passage<'a> {
     sentences: Vec<&'a str>,
     /// The instances of which the same was said.
     others: BTreeSet<&'a str>,
+    /// The instance whose first sentences were merged into an earlier passage.
+    continues: Option<&'a str>,
     begins_paragraph: bool,
 }
 
@@ -34,6 +36,7 @@ pub(super) fn say_once(messages: &[String], instances: &[&str]) -> Vec<String> {
                 earlier
                     .others
                     .extend(other.filter(|_| other != earlier.instance));
+                passage.continues = other;
                 passage.sentences.drain(..earlier.sentences.len());
             }
             kept.push(passage);
@@ -45,6 +48,13 @@ pub(super) fn say_once(messages: &[String], instances: &[&str]) -> Vec<String> {
         if let Some(name) = passage.instance.filter(|_| !passage.others.is_empty()) {
             let others = Vec::from_iter(passage.others).join(" and ");
             sentences[0].insert_str(name.len(), &format!(" (like {others})"));
+        }
+        if let Some((name, first)) = passage.continues.zip(sentences.first_mut())
+            && ["It ", "Its ", "Cause: "]
+                .iter()
+                .any(|it| first.starts_with(it))
+        {
+            first.insert_str(0, &format!("{name}: "));
         }
         let sentences = sentences.into_iter().filter(|it| said.insert(it.clone()));
         match paragraphs.last_mut() {
@@ -67,6 +77,7 @@ fn passages<'a>(text: &'a str, instances: &[&'a str]) -> Vec<Passage<'a>> {
                 instance,
                 sentences: vec![sentence],
                 others: BTreeSet::new(),
+                continues: None,
                 begins_paragraph: passages.is_empty(),
             }),
         }
@@ -88,6 +99,15 @@ pub(super) fn sentences(text: &str) -> impl Iterator<Item = &str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn names_the_instance_that_a_further_sentence_is_about() {
+        let message = "a-0 is down. a-1 is down. Its PVC is lost.".to_owned();
+        assert_eq!(
+            say_once(&[message], &["a-0", "a-1"]),
+            ["a-0 (like a-1) is down. a-1: Its PVC is lost."]
+        );
+    }
 
     #[test]
     fn merges_only_the_instances_that_share_a_cause() {
