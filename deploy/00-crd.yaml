@@ -5872,7 +5872,7 @@ spec:
                     maxLength: 1572864
                     type: string
                   writeGapMilliseconds:
-                    description: Write downtime, until commits could complete on the new primary. Absent until then, and if the operator restarted during the change.
+                    description: Write gap, until commits could complete on the new primary. Absent until then, and if the operator restarted during the change.
                     format: int64
                     minimum: 0.0
                     type: integer
@@ -5903,7 +5903,7 @@ spec:
                     maxLength: 1572864
                     type: string
                   writeGapMilliseconds:
-                    description: Write downtime, until commits could complete on the new primary. Absent until then, and if the operator restarted during the change.
+                    description: Write gap, until commits could complete on the new primary. Absent until then, and if the operator restarted during the change.
                     format: int64
                     minimum: 0.0
                     type: integer

@@ -372,7 +372,7 @@ spec:
         severity: warning
     - alert: KatazukePrimaryChangesOften
       annotations:
-        description: Each change causes write downtime that is too short for other alerts. Failovers are not rate-limited. Check the cluster's Events for the cause.
+        description: Each change causes a write gap that is too short for other alerts. Failovers are not rate-limited. Check the cluster's Events for the cause.
         runbook: docs/runbooks/KatazukePrimaryChangesOften.md
         summary: The primary of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} changed {{ $value }} times within an hour
       expr: |

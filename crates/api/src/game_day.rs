@@ -125,7 +125,7 @@ pub struct RunTemplate {
     /// How long the cluster must be Healthy and writable before each drill.
     #[serde(default = "default_steady_for")]
     pub steady_for: String,
-    /// Write downtime after which faults are reverted and the run is aborted.
+    /// Write gap after which faults are reverted and the run is aborted.
     #[serde(default = "default_writes_unavailable_for")]
     pub abort_after_writes_unavailable_for: String,
     /// Drills to run, in order.
@@ -255,7 +255,7 @@ pub struct Hypothesis {
     /// Whether the primary should change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub primary: Option<ExpectedPrimary>,
-    /// Maximum continuous write downtime, such as 30s.
+    /// Maximum write gap, such as 30s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes_unavailable_at_most: Option<String>,
     /// Maximum time to become Healthy after the fault ends, such as 5m.

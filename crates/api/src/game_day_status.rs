@@ -151,7 +151,7 @@ pub struct DrillRecord {
     /// When a new primary was first observed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promoted_at: Option<Time>,
-    /// When the longest write downtime ended.
+    /// When the longest write gap ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_write_at: Option<Time>,
     /// When the cluster became stably Healthy.
@@ -199,7 +199,7 @@ pub struct WriteStatistics {
     pub acknowledged: u64,
     /// Writes with an unknown outcome.
     pub unknown: u64,
-    /// Longest write downtime.
+    /// Longest write gap.
     pub unavailable_milliseconds: u64,
     /// From the first failed or stalled write in a new session to the last. A run has the longest of its drills.
     #[serde(default, skip_serializing_if = "Option::is_none")]

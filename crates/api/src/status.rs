@@ -222,7 +222,7 @@ pub struct PrimaryChangeStatus {
     pub to: String,
     /// Why the primary changed.
     pub reason: String,
-    /// Write downtime, until commits could complete on the new primary. Absent until then, and if the operator restarted during the change.
+    /// Write gap, until commits could complete on the new primary. Absent until then, and if the operator restarted during the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_gap_milliseconds: Option<u64>,
 }

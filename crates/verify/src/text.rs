@@ -29,7 +29,7 @@ impl Display for VerifyReport {
         if let Some(milliseconds) = self.longest_without_write_milliseconds {
             let seconds = milliseconds / 1000;
             let rest = milliseconds % 1000;
-            writeln!(f, "longest write downtime: {seconds}.{rest:03} s")?;
+            writeln!(f, "longest write gap: {seconds}.{rest:03} s")?;
         }
         for item in &self.acknowledged_by {
             writeln!(f, "acknowledged by {} since {}", item.server, item.since)?;

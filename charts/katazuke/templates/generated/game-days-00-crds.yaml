@@ -73,7 +73,7 @@ spec:
                 properties:
                   abortAfterWritesUnavailableFor:
                     default: 5m
-                    description: Write downtime after which faults are reverted and the run is aborted.
+                    description: Write gap after which faults are reverted and the run is aborted.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
@@ -129,7 +129,7 @@ spec:
                               - message: must be a positive duration, such as 5m; the units are y, w, d, h, m and s, largest first
                                 rule: self != '' && self.matches(r'^(0|(\d*\.?\d+y)?(\d*\.?\d+w)?(\d*\.?\d+d)?(\d*\.?\d+([hms]|[mnuµ]s))*)$') && self.matches('[1-9]')
                             writesUnavailableAtMost:
-                              description: Maximum continuous write downtime, such as 30s.
+                              description: Maximum write gap, such as 30s.
                               maxLength: 32
                               type: string
                               x-kubernetes-validations:
@@ -436,7 +436,7 @@ spec:
                 properties:
                   abortAfterWritesUnavailableFor:
                     default: 5m
-                    description: Write downtime after which faults are reverted and the run is aborted.
+                    description: Write gap after which faults are reverted and the run is aborted.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
@@ -492,7 +492,7 @@ spec:
                               - message: must be a positive duration, such as 5m; the units are y, w, d, h, m and s, largest first
                                 rule: self != '' && self.matches(r'^(0|(\d*\.?\d+y)?(\d*\.?\d+w)?(\d*\.?\d+d)?(\d*\.?\d+([hms]|[mnuµ]s))*)$') && self.matches('[1-9]')
                             writesUnavailableAtMost:
-                              description: Maximum continuous write downtime, such as 30s.
+                              description: Maximum write gap, such as 30s.
                               maxLength: 32
                               type: string
                               x-kubernetes-validations:
@@ -669,7 +669,7 @@ spec:
                       maxItems: 65536
                       type: array
                     firstWriteAt:
-                      description: When the longest write downtime ended.
+                      description: When the longest write gap ended.
                       format: date-time
                       maxLength: 1572864
                       type: string
@@ -756,7 +756,7 @@ spec:
                           minimum: 0.0
                           type: integer
                         unavailableMilliseconds:
-                          description: Longest write downtime.
+                          description: Longest write gap.
                           format: int64
                           minimum: 0.0
                           type: integer
@@ -993,7 +993,7 @@ spec:
                     minimum: 0.0
                     type: integer
                   unavailableMilliseconds:
-                    description: Longest write downtime.
+                    description: Longest write gap.
                     format: int64
                     minimum: 0.0
                     type: integer

@@ -203,12 +203,12 @@ impl Metrics {
             switchovers: r.cluster_metric("cluster_switchovers", "Completed switchovers"),
             write_gap: r.cluster_seconds(
                 "cluster_write_gap",
-                "Write downtime during a failover or switchover",
+                "Write gap during a failover or switchover",
                 || Histogram::new(WRITE_GAP_BUCKETS),
             ),
             write_gap_last: r.cluster_seconds(
                 "cluster_write_gap_last",
-                "Write downtime during the most recent failover or switchover",
+                "Write gap during the most recent failover or switchover",
                 Gauge::default,
             ),
             api_writes: r.global_metric("api_writes", "Writes to the API server"),

@@ -20,7 +20,7 @@ const POD: &str = "writer";
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The Pod's grace period, in which it reads back from all instances.
 const VERIFY_SECONDS_MAX: u64 = 300;
-/// The low rate keeps the log below the kubelet's default rotation size for about 15 minutes.
+/// The low rate keeps the log below the kubelet's default rotation size for about 10 minutes.
 const COMMAND: &str = "/usr/bin/katazuke verify --user=app --schema=app \
     --password-file=/app/password --seconds=3600 --rate=20 --settle-seconds=120 \
     --history=/dev/stdout --output=json --keep --logins";
