@@ -38,6 +38,26 @@ fn rollout_ends_when_last_instance_responds() {
 }
 
 #[test]
+fn rollout_of_two_instances_outlasts_the_blocked_writes() {
+    let mut status = "";
+    for replica in [
+        "running=b executed=a:1-10 reads role=replica outdated deleting",
+        "nopod",
+        "silent=1s",
+    ] {
+        let text = format!(
+            "spec: replicas=2\nrecord: v=7 e=2 primary=0/a k=1 ackers=1/b\n{status}\
+             shop-0: running=a executed=a:1-10 writes k=1 end=2:500 role=primary\n\
+             shop-1: {replica}"
+        );
+        let observed = scenario::parse_snapshot(&text).unwrap();
+        let [ready, _] = conditions::serving_conditions(&observed, &judge(&observed));
+        assert_eq!(ready.reason, conditions::ROLLING_OUT, "{replica}");
+        status = "status: rolling-out\n";
+    }
+}
+
+#[test]
 fn drift_on_primary_or_member_degrades_durability() {
     for (drifts, status) in [(0, false), (1, false), (2, true), (9, true)] {
         let drift = |lookup: u32| {

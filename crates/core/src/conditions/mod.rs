@@ -165,6 +165,14 @@ fn ready_condition(observed: &Observed, judgement: &Judgement) -> Condition {
         .values()
         .any(|instance| instance.pod.present().is_some_and(|pod| pod.outdated));
     let k = desired_acks(observed.spec.replicas);
+    // With two instances, each restart blocks the writes. `NotServing` would forget the rollout,
+    // and the new Pod would then count as a replica that only the operator cannot reach.
+    if (outdated || observed.is_rolling_out)
+        && desired == 2
+        && judgement.situation == Situation::WritesWaiting
+    {
+        return condition("Ready", false, ROLLING_OUT, judgement.why.clone());
+    }
     if !serves_writes(observed)
         || routing::is_primary_unrouted(observed)
         || is_availability_uncertain(observed)
