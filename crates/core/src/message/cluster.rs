@@ -176,7 +176,7 @@ impl Render for PendingChange {
         let replicas = observed.spec.replicas;
         match self {
             Self::RollingUpdate { outdated } => format!(
-                "A rolling update is in progress, with {outdated} of {replicas} instances left \
+                "A rolling restart is in progress, with {outdated} of {replicas} instances left \
                  to restart."
             ),
             Self::Restart(instance) => format!(
@@ -188,7 +188,7 @@ impl Render for PendingChange {
                  service until its new Pod is ready."
             ),
             Self::RestartWaits(instance) => format!(
-                "The rolling update is waiting to restart {}.",
+                "The rolling restart is waiting to restart {}.",
                 observed.name(*instance)
             ),
             Self::RestartByHand(instance) => format!(

@@ -16,7 +16,7 @@ impl fmt::Display for SwitchoverTrigger {
             Self::ScaleDown => f.write_str("a scale-down removes the primary"),
             Self::ManualFence => f.write_str("the primary is being manually fenced"),
             Self::DiskFull => f.write_str("the primary's volume is full"),
-            Self::RollingUpdate => f.write_str("a rolling update restarts the primary"),
+            Self::RollingUpdate => f.write_str("a rolling restart has reached the primary"),
             Self::Trust => f.write_str("the data of another instance was declared correct"),
             Self::VolumeReplacement => f.write_str("the primary's PVC is being replaced"),
         }

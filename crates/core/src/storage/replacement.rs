@@ -55,7 +55,7 @@ fn blocker(observed: &Observed) -> Option<ReplacementBlocker> {
     (observed.spec.replicas < INSTANCES_MIN).then_some(ReplacementBlocker::TooFewInstances)
 }
 
-/// Whether the cluster can spare one replica, lag aside. Scaling and rolling updates finish first.
+/// Whether the cluster can spare one replica, lag aside. Scaling and rolling restarts finish first.
 fn is_cluster_steady(observed: &Classified<'_>) -> bool {
     let replicas = observed.spec.replicas;
     blocker(observed).is_none()

@@ -1,5 +1,5 @@
 //! `restart`: changes a Pod annotation in the spec, as `kubectl rollout restart` does. The operator
-//! then replaces the Pods in a rolling update.
+//! then replaces the Pods in a rolling restart.
 
 use api::MySQLCluster;
 use manifests::labels::RESTARTED_AT;

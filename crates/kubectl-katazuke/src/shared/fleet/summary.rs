@@ -166,7 +166,7 @@ impl Summary {
             (_, None, _) => "unknown".to_owned(),
             (_, Some(1), _) => or_dash(None),
             (.., Some(at)) => format!("{} ago", format_span(at, now)),
-            (.., None) => "never".to_owned(),
+            (.., None) => "not yet".to_owned(),
         }
     }
 
