@@ -53,11 +53,15 @@ pub(crate) fn backed_up_cluster(test: &str, replicas: u32) -> ClusterFixture {
 }
 
 pub(crate) fn back_up(cluster: &ClusterFixture, replicas: u32, store: &Value) {
+    back_up_with_spec(cluster, json!({"replicas": replicas}), store);
+}
+
+fn back_up_with_spec(cluster: &ClusterFixture, mut spec: Value, store: &Value) {
     apply_credentials(cluster, SECRET_ACCESS_KEY);
     // At night, the default schedule can add a backup in the middle of a test.
     let hours = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs() / 3600;
-    let backup = json!({"store": store, "schedule": format!("0 {} * * *", (hours + 12) % 24)});
-    cluster.apply_spec(&json!({"replicas": replicas, "backup": backup}));
+    spec["backup"] = json!({"store": store, "schedule": format!("0 {} * * *", (hours + 12) % 24)});
+    cluster.apply_spec(&spec);
     cluster.wait_until_healthy();
     cluster.wait_until("a verified backup", |status| {
         [ARCHIVING, BACKED_UP, VERIFIED]
@@ -178,14 +182,19 @@ fn restores_a_dropped_table() {
 #[test]
 fn a_restored_primary_serves_during_the_first_clone() {
     let _store = ObjectStore::start(&test_bed().cluster).unwrap();
-    let source = backed_up_cluster("backup-serving", 1);
+    let source = restricted_namespace("backup-serving");
+    let storage = json!({"size": "2Gi"});
+    back_up_with_spec(&source, json!({"storage": storage}), &store());
     source.app_sql("CREATE TABLE orders (id INT PRIMARY KEY); INSERT INTO orders VALUES (1)");
+    // The bandwidth limit takes hold only after about 200 ms at full speed, in which a fast machine
+    // copies all system tablespaces. This table makes the clone last until it is dropped.
+    source.app_sql("CREATE TABLE padding (id INT PRIMARY KEY) AUTOEXTEND_SIZE=512M");
     wait_until_archived(&source, &source.executed_gtids());
 
-    // At 1 MiB/s, even the system tablespaces take over a minute to clone.
     let copy = ClusterFixture::sibling(&source, "copy");
     let mut spec = restore_spec(&source);
     spec["replicas"] = json!(3);
+    spec["storage"] = storage;
     spec["config"] = json!({"clone_max_data_bandwidth": "1"});
     copy.apply_spec(&spec);
     copy.wait_until("reads", |status| {
@@ -208,6 +217,7 @@ fn a_restored_primary_serves_during_the_first_clone() {
     test_bed().kill_mysqld(namespace, "copy-0").unwrap();
     write_unprotected(3);
 
+    copy.app_sql("DROP TABLE padding");
     spec["config"] = json!({"clone_max_data_bandwidth": "0"});
     copy.apply_spec(&spec);
     wait_until_restored(&copy);
