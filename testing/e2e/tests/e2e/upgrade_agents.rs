@@ -24,6 +24,8 @@ fn old_agents_move_and_keep_filtered_rows() {
 
     // The new agent is demoted in favor of an old one, and then takes over from it.
     replace_pods(a);
+    // `move` refuses to start until the standby has reconnected.
+    b.wait_until_healthy();
     write_during_moves([a, b], 2, |from, to, _| assert_moves(from, to, ""));
 }
 
