@@ -11,6 +11,7 @@ mod import;
 mod move_writes;
 mod replace;
 mod search;
+mod stopped_operator;
 mod transcripts;
 
 use clap::Parser;

@@ -14,7 +14,7 @@ pub enum ExitStatus {
     NotFound,
     /// The Pod's image has no mysqlbinlog.
     NoMysqlbinlog,
-    /// `status --check`: the cluster is not Ready.
+    /// `status --check`: the cluster is not known to be Ready.
     NotReady,
     /// `compare`: the standby differs from its source, or an instance from the primary.
     /// `recover`: rows are in conflict.

@@ -41,8 +41,7 @@ pub(crate) async fn resolve(
     };
     let selected = select(&deployments, cluster_namespace).unwrap_or_else(|candidates| {
         backend.warn(&format!(
-            "found operators for namespace {cluster_namespace} in namespaces {}; select one with \
-             --operator-namespace",
+            "found operators in namespaces {}; select one with --operator-namespace",
             candidates.join(", ")
         ));
         OPERATOR_NAMESPACE

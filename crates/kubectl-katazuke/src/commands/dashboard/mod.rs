@@ -64,11 +64,7 @@ pub(crate) async fn run(
         .as_deref()
         .filter(|_| !args.all_namespaces);
     let of_clusters = format!("regarding.kind={}", api::KIND);
-    let scope = Scope {
-        namespace: namespace.map(str::to_owned),
-        name: None,
-        operator_namespace: args.operator_namespace.clone(),
-    };
+    let scope = Scope::new(backend, namespace, None, &args.operator_namespace).await;
     let site = server::Site {
         token: uuid::Uuid::new_v4().simple().to_string(),
         clusters: scope.watch_clusters(backend, UntilDropped),

@@ -26,7 +26,6 @@ use crate::shared::fleet::operator::stopped_notice;
 use crate::shared::fleet::summary::{Summary, Surroundings};
 use crate::shared::fleet::{Scope, watch_terminating_namespaces};
 use crate::shared::invocation::Invocation;
-use crate::shared::operator::resolve;
 use crate::shared::output::{print_json, print_operator_text};
 use text::View;
 
@@ -44,7 +43,7 @@ pub struct StatusArgs {
     /// Namespace of the operator, which reports replication lag and its next action
     #[arg(long, default_value = OPERATOR_NAMESPACE)]
     operator_namespace: String,
-    /// Exit with code 6 if a cluster is not Ready, or the list is empty
+    /// Exit with code 6 if a cluster is not Ready, its operator has stopped, or the list is empty
     #[arg(long)]
     check: bool,
     /// For one cluster, add the HA record, the operator's next action, versions and conditions
@@ -58,34 +57,32 @@ pub(crate) async fn run(
     out: &mut (dyn AsyncWrite + Unpin),
     args: &StatusArgs,
 ) -> Result<ExitStatus, PluginError> {
-    let scope = &Scope {
-        namespace: (!args.all_namespaces).then(|| invocation.namespace.clone()),
-        name: args.cluster.clone(),
-        operator_namespace: args.operator_namespace.clone(),
-    };
-    let name = match &args.cluster {
+    let namespace = (!args.all_namespaces).then_some(invocation.namespace.as_str());
+    let name = args.cluster.as_deref();
+    let scope = &Scope::new(backend, namespace, name, &args.operator_namespace).await;
+    let name = match name {
         _ if args.watch => return Box::pin(list::watch(invocation, backend, out, scope)).await,
         None => return Box::pin(list::run(invocation, backend, out, scope, args.check)).await,
         Some(name) => name,
     };
     let objects = invocation.objects(backend);
     let cluster = &objects.require_cluster(name).await?;
+    // The permissions for the operator, Events, Leases and namespaces are optional.
+    let mut leases = scope.watch_leases(backend, Updates::None);
+    drop(leases.wait_for(Feed::has_answered).await);
+    let stopped = stopped_notice(&[cluster], &leases.borrow(), backend.now());
+    // A stopped operator leaves `Ready` as it was.
+    let passes_check = is_ready(cluster) && stopped.is_none();
     if invocation.is_json() {
+        if let Some(notice) = &stopped {
+            backend.warn(notice);
+        }
         print_json(out, &cluster.status).await?;
     } else {
-        // The permissions for the operator, Events, Leases and namespaces are optional.
-        let scope = Scope {
-            namespace: Some(invocation.namespace.clone()),
-            name: Some(name.clone()),
-            operator_namespace: resolve(backend, &invocation.namespace, &args.operator_namespace)
-                .await,
-        };
-        let mut leases = scope.watch_leases(backend, Updates::None);
         let mut namespaces = watch_terminating_namespaces(backend, Updates::None);
         let target = invocation.object_ref(name);
         let response = query_operator(backend, target, &scope.operator_namespace).await;
         let events = objects.list::<Event>("").await.unwrap_or_default();
-        drop(leases.wait_for(Feed::has_answered).await);
         drop(namespaces.wait_for(Feed::has_answered).await);
         let text = {
             let (leases, namespaces, now) = (&leases.borrow(), &namespaces.borrow(), backend.now());
@@ -94,7 +91,7 @@ pub(crate) async fn run(
             let view = View {
                 cluster,
                 problems: &summary.problems,
-                stopped: stopped_notice(&[cluster], leases, now),
+                stopped,
                 explanation: response
                     .as_ref()
                     .map(|it| &it.explanation)
@@ -106,7 +103,7 @@ pub(crate) async fn run(
         };
         print_operator_text(invocation, backend, out, &text).await?;
     }
-    Ok(if args.check && !is_ready(cluster) {
+    Ok(if args.check && !passes_check {
         ExitStatus::NotReady
     } else {
         ExitStatus::Success

@@ -15,6 +15,8 @@ use tokio::sync::watch::Receiver;
 
 use crate::shared::backend::Backend;
 use crate::shared::error::PluginError;
+use crate::shared::objects::ALL_NAMESPACES;
+use crate::shared::operator::resolve;
 use feed::{Feed, Updates};
 
 /// The clusters to show. `None` selects all.
@@ -26,6 +28,21 @@ pub(crate) struct Scope {
 }
 
 impl Scope {
+    /// Finds the operator of these clusters.
+    pub(crate) async fn new(
+        backend: &impl Backend,
+        namespace: Option<&str>,
+        name: Option<&str>,
+        operator_namespace: &str,
+    ) -> Self {
+        let of_clusters = namespace.unwrap_or(ALL_NAMESPACES);
+        Self {
+            namespace: namespace.map(str::to_owned),
+            name: name.map(str::to_owned),
+            operator_namespace: resolve(backend, of_clusters, operator_namespace).await,
+        }
+    }
+
     pub(crate) fn watch_clusters(
         &self,
         backend: &impl Backend,
