@@ -105,25 +105,31 @@ impl OptionFile {
         self.get(name).is_some_and(|value| value != "0")
     }
 
-    /// Whether [`Self::effective`] raises `max_allowed_packet`.
-    pub fn is_packet_limit_too_low(&self) -> bool {
+    /// The values that [`Self::effective`] replaces, each with a message for the user.
+    pub fn adjustments(&self) -> Vec<(Setting, String)> {
         let limit = self.get("max_allowed_packet").and_then(parse_size);
-        limit.is_some_and(|limit| limit < PACKET_BYTES_MIN)
+        let packet = limit.filter(|limit| *limit < PACKET_BYTES_MIN).map(|_| {
+            let message = "max_allowed_packet is below 2M, which cloning requires. mysqld uses 2M \
+                           instead. Set it to at least 2M.";
+            let setting = Setting::new("max_allowed_packet", &PACKET_BYTES_MIN.to_string());
+            (setting, message.to_owned())
+        });
+        let services = self.get(LOG_SERVICES).and_then(corrected_log_services);
+        let services = services.map(|list| {
+            let message = format!(
+                "{LOG_SERVICES} could hide a shutdown from the agent, so mysqld uses \"{list}\" \
+                 instead. Set that value, and filter with log_error_suppression_list."
+            );
+            (Setting::new(LOG_SERVICES, &list), message)
+        });
+        packet.into_iter().chain(services).collect()
     }
 
     /// Adds overridable defaults, and what cloning and the agent require.
     #[must_use]
     pub fn effective(&self, defaults: &[Setting]) -> Self {
         let mut settings = [defaults, &self.settings].concat();
-        if self.is_packet_limit_too_low() {
-            settings.push(Setting::new(
-                "max_allowed_packet",
-                &PACKET_BYTES_MIN.to_string(),
-            ));
-        }
-        if let Some(list) = self.get(LOG_SERVICES).and_then(corrected_log_services) {
-            settings.push(Setting::new(LOG_SERVICES, &list));
-        }
+        settings.extend(self.adjustments().into_iter().map(|(setting, _)| setting));
         Self { settings }
     }
 
@@ -279,6 +285,9 @@ mod tests {
         ] {
             let file = OptionFile::parse(&format!("log-error-services = {list}"));
             assert_eq!(file.effective(&[]).get(LOG_SERVICES), Some(expected));
+            let adjustments = file.adjustments();
+            let is_reported = adjustments.iter().any(|(_, it)| it.contains(expected));
+            assert_eq!(is_reported, list != expected, "{adjustments:?}");
         }
     }
 

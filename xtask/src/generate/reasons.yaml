@@ -653,8 +653,8 @@
       meaning: mysqld rejected settings and keeps their previous values.
       action: Correct them.
     - names: [SettingsAdjusted]
-      meaning: mysqld uses a `max_allowed_packet` of 2M, because cloning needs that much.
-      action: Set at least 2M.
+      meaning: mysqld uses another `max_allowed_packet` or `log_error_services`, because the agent needs it.
+      action: Set the value in the message.
     - names: [SettingsIgnored, SettingsOmitted]
       meaning: Lines of an option file have no effect, or are refused and withheld from mysqld.
       action: Remove them.
