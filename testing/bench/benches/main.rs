@@ -58,7 +58,7 @@ enum Benchmark {
     Search(search::Options),
     /// Measure the restore of 12,000 small segments from a slow store. Needs no Kubernetes.
     Fetch(fetch::Options),
-    /// Compare the logical copy with `mysqldump | mysql`, and with mydumper if it is installed.
+    /// Compare the logical copy with mydumper, if it is installed.
     /// Needs no Kubernetes.
     Migrate(migrate::Options),
     /// Compare the proxy with HAProxy and MySQL Router, and measure its memory. Needs no

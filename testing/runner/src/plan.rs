@@ -343,32 +343,8 @@ fn installation_steps() -> Vec<Step> {
     ]
 }
 
-/// One step per release, because each needs a new local cluster.
-fn upgrade_steps() -> [Step; 6] {
-    [
-        step("from 791a27b", 60, e2e(&["upgrade::"], 1)),
-        step(
-            "from 731683b0",
-            60,
-            e2e(&["upgrade_backups::from_731683b0"], 1),
-        ),
-        step(
-            "from 6e7e8822",
-            60,
-            e2e(&["upgrade_backups::from_6e7e8822"], 1),
-        ),
-        step(
-            "from 5ee08102",
-            60,
-            e2e(&["upgrade_backups::from_5ee08102"], 1),
-        ),
-        step(
-            "from 8d289919",
-            60,
-            e2e(&["upgrade_backups::from_8d289919"], 1),
-        ),
-        step("old agents", 60, e2e(&["upgrade_agents::"], 1)),
-    ]
+fn upgrade_steps() -> [Step; 1] {
+    [step("from 2079d6fb", 60, e2e(&["upgrade::"], 1))]
 }
 
 const fn step(title: &'static str, timeout_minutes: u64, action: Action) -> Step {
@@ -437,21 +413,10 @@ mod tests {
 
     #[test]
     fn a_tier_without_quick_steps_runs_when_named_or_in_a_full_run() {
-        assert!(!titles(&[], Scope::Quick).contains(&"from 791a27b"));
-        assert!(titles(&[], Scope::Full).contains(&"from 791a27b"));
+        assert!(!titles(&[], Scope::Quick).contains(&"from 2079d6fb"));
+        assert!(titles(&[], Scope::Full).contains(&"from 2079d6fb"));
         let named = titles(&[Tier::Upgrade], Scope::Quick);
-        assert_eq!(
-            named,
-            [
-                "build programs",
-                "from 791a27b",
-                "from 731683b0",
-                "from 6e7e8822",
-                "from 5ee08102",
-                "from 8d289919",
-                "old agents"
-            ]
-        );
+        assert_eq!(named, ["build programs", "from 2079d6fb"]);
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub enum Tier {
     Demo,
     /// Injected faults under write load.
     Drills,
-    /// An upgrade from each release.
+    /// An upgrade from the latest release.
     Upgrade,
     /// The local cluster, the operator and mysqld on cgroup v2, in a virtual machine.
     CgroupV2,

@@ -1,5 +1,5 @@
-//! `cargo xtask bench migrate`: compares the logical copy with `mysqldump | mysql`, as the agent of
-//! an earlier release runs it, and with mydumper and myloader. One client writes to the source.
+//! `cargo xtask bench migrate`: compares the logical copy with mydumper and myloader. One client
+//! writes to the source.
 
 use std::{
     fs,
@@ -9,7 +9,7 @@ use std::{
 
 use bench::resources::peak_kibibytes;
 use mysql_async::prelude::Queryable;
-use testbed::image::{self, MysqlImage::V8_4};
+use testbed::image::MysqlImage::V8_4;
 use tokio::{sync::oneshot, task::block_in_place};
 use wire::source::{SeedMethod, SourceTls};
 
@@ -38,12 +38,11 @@ pub(crate) struct Options {
 }
 
 pub(crate) fn start(options: &Options) -> Outcome {
-    let earlier = image::Release::WITH_BACKUPS.program()?;
-    let measurement = measure(options.megabytes, earlier.to_str().unwrap());
+    let measurement = measure(options.megabytes);
     run_on(V8_4, Some(&options.program), 120, measurement)
 }
 
-async fn measure(megabytes: u64, earlier: &str) {
+async fn measure(megabytes: u64) {
     let source = Source::start(Release::Default, &SERVER).await;
     let tables = format!("CREATE DATABASE shop; CREATE TABLE shop.w (id SERIAL); {TABLE}");
     source.run(&tables).await;
@@ -56,16 +55,14 @@ async fn measure(megabytes: u64, earlier: &str) {
         .run("ANALYZE TABLE shop.t; FLUSH TABLES shop.t FOR EXPORT")
         .await;
     println!("table: {} MB", size());
-    let run = |name, binary| time_copy(name, &source, Box::pin(copy(&source, binary)));
-    let ours = run("logical copy", binary()).await;
-    let pipe = run("mysqldump | mysql", earlier).await;
-    println!("{:.1} times as fast as the pipe", pipe / ours);
+    let run = |name| time_copy(name, &source, Box::pin(copy(&source)));
+    let ours = run("logical copy").await;
     if Command::new("mydumper").arg("--version").output().is_ok() {
         let other = time_copy("mydumper and myloader", &source, mydumper(&source)).await;
         println!("{:.1} times as fast as mydumper and myloader", other / ours);
     }
     source.run(LARGE_ROWS).await;
-    run("logical copy of 100 rows of 4 MB", binary()).await;
+    run("logical copy of 100 rows of 4 MB").await;
 }
 
 /// Returns the copy's seconds, and prints them with the slowest write on the source.
@@ -93,11 +90,11 @@ async fn time_copy(name: &str, source: &Source, copy: impl Future<Output = Durat
 }
 
 /// Measures from the start of reading until the data is on disk.
-async fn copy(source: &Source, binary: &str) -> Duration {
+async fn copy(source: &Source) -> Duration {
     let mut config = source.config(SeedMethod::Logical);
     config.tls = SourceTls::Disabled;
     let mut standby = Cluster::unstarted_standby(source, &config).await;
-    standby.instances[0].katazuke_binary = Some(binary.to_owned());
+    standby.instances[0].katazuke_binary = Some(binary().to_owned());
     standby.instances[0].arguments.push(MEMORY.to_owned());
     standby.begin_copy().await;
     let instance = &standby.instances[0];

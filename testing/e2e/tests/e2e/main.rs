@@ -55,6 +55,4 @@ mod storage;
 mod top;
 mod tutorial;
 mod upgrade;
-mod upgrade_agents;
-mod upgrade_backups;
 mod users;

@@ -1,4 +1,4 @@
-//! Upgrade from the first release to this checkout. The test needs a local cluster on which
+//! Upgrade from the latest release to this checkout. The test needs a local cluster on which
 //! Katazuke is not installed yet: `cargo xtask test --tier upgrade`.
 
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ fn upgrade_restarts_no_database_and_loses_no_data() {
     let started = Instant::now();
     let done = |step: &str| println!("{:4} s  {step}", started.elapsed().as_secs());
 
-    let release = Release::FIRST;
+    let release = Release::LATEST;
     install_release(release);
     let cluster = ClusterFixture::create("upgrade", &json!({"replicas": 3}));
     wait_for_leader(&cluster, release.image);
@@ -50,7 +50,7 @@ fn upgrade_restarts_no_database_and_loses_no_data() {
 
 /// Fails over from a new agent to one of `release`, and then back. Before each failover both
 /// replicas run the same agent version, which fixes the direction whichever of them is elected.
-pub(crate) fn fail_over_between_agents(
+fn fail_over_between_agents(
     cluster: &ClusterFixture,
     writer: &mut Writer,
     release: Release,
@@ -64,7 +64,7 @@ pub(crate) fn fail_over_between_agents(
     fail_over(cluster, writer, release.image, KATAZUKE);
 }
 
-pub(crate) fn upgrade_without_restart(cluster: &ClusterFixture, writer: &mut Writer) {
+fn upgrade_without_restart(cluster: &ClusterFixture, writer: &mut Writer) {
     let epoch = cluster.wait_until_healthy().epoch();
     let before = instances(cluster);
     assert_eq!(before.len(), 3);
@@ -159,7 +159,7 @@ fn replica_with_agent(cluster: &ClusterFixture, image: &str) -> String {
 }
 
 /// Waits until all operator Pods run `image` and one of them holds the Lease.
-pub(crate) fn wait_for_leader(cluster: &ClusterFixture, image: &str) {
+fn wait_for_leader(cluster: &ClusterFixture, image: &str) {
     let runs_image =
         |pod: &Pod| pod.spec.as_ref().unwrap().containers[0].image.as_deref() == Some(image);
     cluster.poll_until(&format!("an operator with image {image} to lead"), || {

@@ -1,5 +1,5 @@
-//! The releases of Katazuke from which the upgrade tests start: their images and their
-//! manifests, both taken from the Git history.
+//! The release of Katazuke from which the upgrade test starts: its image and its manifests, both
+//! taken from the Git history.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -27,30 +27,10 @@ pub struct Release {
 }
 
 impl Release {
-    /// The first release, which has only MySQLClusters and game days.
-    pub const FIRST: Self = Self {
-        commit: "791a27bf1beea584dac284592f2b08c346f903a6",
-        image: "localhost/katazuke/katazuke:791a27b",
-    };
-    /// The release that added backups, MySQLUsers and MySQLDatabases.
-    pub const WITH_BACKUPS: Self = Self {
-        commit: "731683b02da3fd7db1d78abfea294664fe4469f5",
-        image: "localhost/katazuke/katazuke:731683b0",
-    };
-    /// The release that added the proxy and maintenance windows.
-    pub const WITH_PROXY: Self = Self {
-        commit: "6e7e88220233e2588832e16c750c74d234a66fa5",
-        image: "localhost/katazuke/katazuke:6e7e8822",
-    };
-    /// The release that added the comparison of instances and encrypted backups.
-    pub const WITH_COMPARISON: Self = Self {
-        commit: "5ee081026ab95697f8d4c0959c0f4f121b24f387",
-        image: "localhost/katazuke/katazuke:5ee08102",
-    };
-    /// The release that added moves between regions and the login check.
-    pub const WITH_MOVE: Self = Self {
-        commit: "8d289919817ab2d4f15b2ddd263f92b5f30baa0e",
-        image: "localhost/katazuke/katazuke:8d289919",
+    /// The latest release, 0.5.0.
+    pub const LATEST: Self = Self {
+        commit: "2079d6fb5b971a6b88132c2a0f5b690ef7dbab68",
+        image: "localhost/katazuke/katazuke:2079d6fb",
     };
 
     /// The release's `deploy/*.yaml` as one YAML stream that uses its image.
