@@ -1,6 +1,8 @@
 //! Upgrade from the latest release to this checkout. The test needs a local cluster on which
 //! Katazuke is not installed yet: `cargo xtask test --tier upgrade`.
 
+mod backups;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
@@ -11,8 +13,12 @@ use serde_json::{Value, json};
 use testbed::harness::mysqld_processes;
 use testbed::host::sha256;
 use testbed::image::{KATAZUKE, Release};
+use testbed::object_store::ObjectStore;
 use testbed::terminal::Terminal;
 use testbed::workload::{WriteHistory, Writer};
+
+use crate::regions::{assert_moves, create_pair, set_flag, write_during_moves};
+use crate::{backup, users};
 
 /// Acknowledged writes required between two steps.
 const WRITES_PER_STEP: usize = 150;
@@ -25,10 +31,14 @@ fn upgrade_restarts_no_database_and_loses_no_data() {
 
     let release = Release::LATEST;
     install_release(release);
-    let cluster = ClusterFixture::create("upgrade", &json!({"replicas": 3}));
+    let _store = ObjectStore::start(&test_bed().cluster).unwrap();
+    let cluster = backup::backed_up_cluster("upgrade", 3);
     wait_for_leader(&cluster, release.image);
+    users::apply_example(&cluster);
+    let user = users::client(&cluster, &users::credentials(&cluster));
+    let old_backup = backups::newest_id(&cluster);
     let retained = RetainedVolumes::create();
-    cluster.wait_until_healthy();
+    let regions = create_pair("upgrade-move", &json!({}));
     let mut writer = cluster.throttled_writer(1, 50);
     wait_for_writes(&cluster, &mut writer);
     done("installed the release and wrote data");
@@ -36,9 +46,20 @@ fn upgrade_restarts_no_database_and_loses_no_data() {
     upgrade_without_restart(&cluster, &mut writer);
     done("upgraded the operator");
 
+    backups::wait_for_new_archiver(&cluster);
+    backups::wait_until_archived(&cluster);
+    backups::assert_new_backup_is_verified_from(&cluster, &old_backup);
+    users::change_example(&cluster, 51, "utf8mb4_bin");
+    users::assert_example_works(&cluster, &user);
+    done("verified a backup and changed a user through old agents");
+
     fail_over_between_agents(&cluster, &mut writer, release);
     done("failed over from a new agent to an old agent and back");
 
+    // A new agent now reads the ownership records that an old one wrote.
+    users::change_example(&cluster, 52, "utf8mb4_unicode_ci");
+    users::assert_example_works(&cluster, &user);
+    backups::wait_until_archived(&cluster);
     let history = writer.stop().unwrap();
     cluster.verify_history(&history);
     let count = history.acknowledged_writes().count();
@@ -46,15 +67,30 @@ fn upgrade_restarts_no_database_and_loses_no_data() {
 
     retained.adopt();
     done("adopted the retained volumes");
+
+    move_between_agents(&regions, release);
+    done("moved the writes from a new agent to an old agent and back");
+}
+
+/// Both clusters must have agents of `release`. The writable one gets new agents first.
+fn move_between_agents([a, b]: &[ClusterFixture; 2], release: Release) {
+    set_flag(a, "offline", true);
+    a.poll_until("the Pods to be deleted", || a.pods().is_empty());
+    set_flag(a, "offline", false);
+    a.wait_until("the cluster to be available", |it| {
+        it.is_condition_true("Available")
+    });
+    a.wait_for_rows(&a.service_client("primary"), "SELECT 1", "1");
+    // `move` refuses to start until the standby has reconnected.
+    b.wait_until_healthy();
+    assert_eq!(instances(a)["shop-0"].agent_image, KATAZUKE);
+    assert_eq!(instances(b)["shop-0"].agent_image, release.image);
+    write_during_moves([a, b], 2, |from, to, _| assert_moves(from, to, ""));
 }
 
 /// Fails over from a new agent to one of `release`, and then back. Before each failover both
 /// replicas run the same agent version, which fixes the direction whichever of them is elected.
-fn fail_over_between_agents(
-    cluster: &ClusterFixture,
-    writer: &mut Writer,
-    release: Release,
-) {
+fn fail_over_between_agents(cluster: &ClusterFixture, writer: &mut Writer, release: Release) {
     let upgraded = replica_with_agent(cluster, release.image);
     recreate_pod(cluster, &upgraded);
     switch_over(cluster, &upgraded);
