@@ -69,7 +69,10 @@ enum NodeFault {
     Crash,
     /// Crash and discard unsynced writes; undone by start.
     PowerLoss,
-    /// Boot a crashed node.
+    /// Stop the kubelet, send SIGTERM to all processes of all containers, and power off within
+    /// 90 s; undone by start.
+    Shutdown,
+    /// Boot a node that is down.
     Start,
     /// Suspend all processes; undone by thaw.
     Freeze,
@@ -172,6 +175,7 @@ fn apply_node_fault(name: &str, fault: NodeFault) -> Result<(), ClusterError> {
     match fault {
         NodeFault::Crash => node.crash(),
         NodeFault::PowerLoss => node.power_loss(),
+        NodeFault::Shutdown => node.shut_down(cluster::SYSTEMD_STOP_TIMEOUT),
         NodeFault::Start => node.start(),
         NodeFault::Freeze => node.freeze(),
         NodeFault::Thaw => node.thaw(),

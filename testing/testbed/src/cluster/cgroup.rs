@@ -66,6 +66,11 @@ pub(super) fn system_group(name: &str) -> String {
     format!("{name}/own")
 }
 
+/// The cgroup below which the kubelet creates a node's Pods.
+pub(super) fn pods_group(name: &str) -> String {
+    format!("{name}/kubepods")
+}
+
 /// Creates a node's cgroups in every hierarchy, as the kubelet requires. First removes those left
 /// by a crash, on each of which the kubelet would spend seconds.
 pub(super) fn create_for_node(name: &str) -> Result<(), ClusterError> {

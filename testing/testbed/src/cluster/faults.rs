@@ -1,16 +1,22 @@
-//! Injects and reverts node and network faults: crash, power loss, freeze, partition, latency and
-//! link cuts. Control plane faults are in `handle`.
+//! Injects and reverts node and network faults: crash, power loss, shutdown, freeze, partition,
+//! latency and link cuts. Control plane faults are in `handle`.
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
-use crate::host::run;
+use nix::sys::signal::{Signal, kill};
+
+use crate::host::{run, write};
 
 use super::layout::{CLIENT_NAMESPACE, CONTROL_PLANE, NodeNumber, SWITCH};
 use super::network::{SetOperation, update_nft_set};
 use super::{Cluster, ClusterError};
 use super::{cgroup, latency, node, process, ready};
+
+/// How long systemd waits by default for a container's processes to exit.
+pub const SYSTEMD_STOP_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// One direction of a broken link, between Pods or hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -100,7 +106,38 @@ impl Node {
         cgroup::kill_all(&self.name()).and(shut_down)
     }
 
-    /// Boots a node that crashed.
+    /// Shuts the node down as systemd does when the kubelet's graceful node shutdown is off.
+    pub fn shut_down(&self, timeout: Duration) -> Result<(), ClusterError> {
+        self.begin_shutdown()?;
+        self.finish_shutdown(Instant::now() + timeout)
+    }
+
+    /// Stops the kubelet, then sends SIGTERM to every process of every container. No Pod is
+    /// deleted, and no container restarts.
+    pub fn begin_shutdown(&self) -> Result<(), ClusterError> {
+        if !self.is_running() {
+            return Err(ClusterError::NodeDown { node: self.name() });
+        }
+        let folder = self.cluster.layout.node(self.number);
+        write(&folder.join(node::SHUTDOWN_MARKER), "")?;
+        process::kill_kubelet(&self.name())?;
+        for pid in cgroup::processes(&cgroup::pods_group(&self.name())) {
+            // It may have exited since it was listed.
+            let _ = kill(pid, Signal::SIGTERM);
+        }
+        Ok(())
+    }
+
+    /// Powers the node off once its containers have exited, or at the deadline. Volume data is kept.
+    pub fn finish_shutdown(&self, deadline: Instant) -> Result<(), ClusterError> {
+        let pods = cgroup::pods_group(&self.name());
+        while !cgroup::processes(&pods).is_empty() && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        self.crash()
+    }
+
+    /// Boots a node that is down.
     pub fn start(&self) -> Result<(), ClusterError> {
         if self.is_running() {
             return Err(ClusterError::NodeRunning { node: self.name() });

@@ -37,8 +37,9 @@ mod timers;
 mod up;
 
 pub use audit::{AuditDeletion, AuditEvent, AuditLog, AuditPreconditions};
+pub use client_host::DEFAULT_SYNC_PERIOD;
 pub use error::ClusterError;
-pub use faults::{LinkCut, Node};
+pub use faults::{LinkCut, Node, SYSTEMD_STOP_TIMEOUT};
 pub use handle::{ApiProxyConfig, Cluster};
 pub use layout::CLIENT_ADDRESS;
 pub use layout::{CLIENT_NAMESPACE, NODES_MAX, STORAGE_CLASS};

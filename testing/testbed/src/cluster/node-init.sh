@@ -21,7 +21,7 @@ mount -t tmpfs tmpfs /run/netns
 
 # What a crash left: sockets and records of containers that are no more.
 find /run/containerd -mindepth 1 -delete
-rm -rf "$FOLDER/containerd-state"
+rm -rf "$FOLDER/containerd-state" "$FOLDER/shutting-down"
 
 serve() {
     local name=$1
@@ -31,7 +31,7 @@ serve() {
 # As systemd does: the kubelet ends where containerd's socket is there and its
 # CRI is "not initialized yet".
 again() {
-    while :; do
+    until [ -e "$FOLDER/shutting-down" ]; do
         "$@" || sleep 0.2
     done
 }

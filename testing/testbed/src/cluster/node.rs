@@ -17,6 +17,8 @@ use super::up::Artifacts;
 
 const INIT_SCRIPT: &str = include_str!("node-init.sh");
 const CONTAINERD_ROOT: &str = "containerd-root";
+/// While this file exists in the node's folder, its init script does not restart the kubelet.
+pub(super) const SHUTDOWN_MARKER: &str = "shutting-down";
 /// Has a `HOST/hosts.toml` for each registry. containerd reads it at every pull.
 pub(super) const REGISTRIES: &str = "registries";
 

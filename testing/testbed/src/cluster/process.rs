@@ -239,6 +239,22 @@ pub(super) fn all_pids() -> Vec<i32> {
         .collect()
 }
 
+/// Kills a node's kubelet and waits until it is gone.
+pub(super) fn kill_kubelet(node: &str) -> Result<(), ClusterError> {
+    // It is a program of its own, or a subcommand of localkube.
+    let is_kubelet = |pid: &i32| {
+        let command = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+        let mut words = command.split('\0').take(2);
+        words.any(|word| Path::new(word).ends_with("kubelet"))
+    };
+    cgroup::processes(&cgroup::system_group(node))
+        .into_iter()
+        .map(Pid::as_raw)
+        .filter(is_kubelet)
+        .filter_map(identity_of)
+        .try_for_each(kill_and_wait)
+}
+
 /// The host PID of a node's init process.
 pub(super) fn init_pid(node: &str) -> Option<Pid> {
     cgroup::processes(&cgroup::system_group(node))

@@ -189,7 +189,7 @@ fn finish_startup(
         progress.step("API server ready");
         control_plane::start_api_clients(layout, localkube)?;
         if let Some(first) = nodes.first() {
-            client_host::start(layout, localkube, *first)?;
+            client_host::start(layout, localkube, *first, client_host::DEFAULT_SYNC_PERIOD)?;
         }
         addons::create(&api).await?;
         ready::wait_for_nodes(layout, &api, nodes).await?;
