@@ -58,11 +58,8 @@ fn current(path: &str) -> Value {
 }
 
 fn released(path: &str) -> Value {
-    let crds: Vec<Value> = compat::load_each(&format!("crds/{}.yaml", plural(path)));
-    crds.iter()
-        .find_map(|crd| field(crd, path))
-        .unwrap()
-        .clone()
+    let crd: Value = compat::load(&format!("crds/{}.yaml", plural(path)));
+    field(&crd, path).unwrap().clone()
 }
 
 /// Returns a function that evaluates the rules of a field.

@@ -12,15 +12,21 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-/// Oldest first. The directory of a release has only what that release added.
-const RELEASES: [&str; 5] = ["791a27b", "731683b0", "6e7e8822", "5ee08102", "8d289919"];
+/// The commit of the latest release, and the name of its directory.
+const BASELINE: &str = "2079d6fb";
+/// The directories in `compat/stored`, oldest first. Each has the stored formats that it added.
+const EARLIER_RELEASES: [&str; 5] = ["791a27b", "731683b0", "6e7e8822", "5ee08102", "8d289919"];
 
-/// The locations of a baseline file or directory, in every release that has it.
+/// The locations of a file or directory, oldest first. Only those below `stored/` have several.
 fn paths(file: &str) -> Vec<PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat");
-    let paths: Vec<PathBuf> = RELEASES
-        .iter()
-        .map(|release| root.join(release).join(file))
+    let earlier = file
+        .strip_prefix("stored/")
+        .map(|name| EARLIER_RELEASES.map(|release| root.join("stored").join(release).join(name)));
+    let paths: Vec<PathBuf> = earlier
+        .into_iter()
+        .flatten()
+        .chain([root.join(BASELINE).join(file)])
         .filter(|path| path.exists())
         .collect();
     assert!(!paths.is_empty(), "no release in compat/ has {file}");
@@ -32,7 +38,7 @@ pub fn path(file: &str) -> PathBuf {
     paths(file).remove(0)
 }
 
-/// The lines of a baseline file, from all releases.
+/// The lines of a baseline file, from all releases that have it.
 pub fn read(file: &str) -> String {
     paths(file).iter().map(|path| read_path(path)).collect()
 }
@@ -130,6 +136,6 @@ pub fn changes(path: &str, released: &Value, current: &Value) -> Vec<String> {
 
 fn fail(file: &str, details: &str) -> ! {
     panic!(
-        "incompatible with compat/*/{file}; restore the released spelling (docs/reference/compatibility.md):\n{details}\n"
+        "incompatible with {file} in compat/; restore the released spelling (docs/reference/compatibility.md):\n{details}\n"
     )
 }

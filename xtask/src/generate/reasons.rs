@@ -230,16 +230,9 @@ mod tests {
     #[test]
     fn table_has_every_released_name() {
         let files = "cluster events game-day invariants reasons resources unstable";
-        let mut released = String::new();
-        for release in project_root().join("compat").read_dir().unwrap() {
-            let status = release.unwrap().path().join("status");
-            for file in files.split(' ') {
-                // A release has only the files to which it added something.
-                let path = status.join(file).with_extension("txt");
-                released.push_str(&read_to_string(path).unwrap_or_default());
-                released.push('\n');
-            }
-        }
+        let status = project_root().join("compat/2079d6fb/status");
+        let read = |file| read_to_string(status.join(file).with_extension("txt")).unwrap();
+        let released: String = files.split(' ').map(read).collect();
         assert!(released.contains("NotServing"));
         let table = table_names();
         let missing: Vec<&str> = released

@@ -11,7 +11,7 @@ use crate::volume::record::{self, AgentRecord};
 
 #[test]
 fn records_are_read_and_written_without_loss() {
-    let released = compat::path("volume");
+    let released = compat::path("stored/volume");
     let directory = tempfile::tempdir().unwrap();
     AgentRecord::read(&released)
         .unwrap()
@@ -22,7 +22,7 @@ fn records_are_read_and_written_without_loss() {
     for file in ["record.json", "undo.json"] {
         let written = fs::read(directory.path().join(file)).unwrap();
         let written: Value = serde_json::from_slice(&written).unwrap();
-        compat::assert_document(&format!("volume/{file}"), &written);
+        compat::assert_document(&format!("stored/volume/{file}"), &written);
     }
 }
 
@@ -50,5 +50,5 @@ fn stored_names() {
         "replication-users": peers.map(accounts::replication_user_name),
         "incarnation-after-losses": incarnation::with_loss_count("boot:token", 2),
     });
-    compat::assert_document("volume-names.yaml", &current);
+    compat::assert_document("stored/volume-names.yaml", &current);
 }

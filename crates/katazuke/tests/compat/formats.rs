@@ -57,7 +57,7 @@ fn wire_messages_match_baseline() {
     assert_round_trip::<wire::session::Inspections>("wire/proxy-inspections.yaml");
     assert_round_trip::<application::Settings>("wire/application-settings.yaml");
     assert_round_trip::<application::Logins>("wire/application-logins.yaml");
-    assert_round_trip::<wire::Topology>("wire/topology.yaml");
+    assert_round_trip::<wire::Topology>("stored/topology.yaml");
     assert_round_trip::<demotion::PeerVerdict>("wire/peer-verdict.yaml");
     assert_round_trip::<backup::StoreUsage>("wire/store-usage.yaml");
 }
@@ -141,6 +141,7 @@ fn protocol_constants_match_baseline() {
         "proxy-forecast-path": wire::forecast::PATH_FORECAST,
         "backup-standby-lock": backup::STANDBY_LOCK,
         "backup-superseded-lock": backup::SUPERSEDED_LOCK,
+        "backup-save-changed-columns": backup::SAVE_CHANGED_COLUMNS,
     });
     assert_document("wire/constants.yaml", &current);
 }
@@ -149,7 +150,7 @@ fn protocol_constants_match_baseline() {
 fn archive_list_reads_the_baseline_volume() {
     let output = Command::new(env!("CARGO_BIN_EXE_katazuke"))
         .args(["agent", "archive", "list", "--agent-dir"])
-        .arg(compat::path("volume"))
+        .arg(compat::path("stored/volume"))
         .output()
         .unwrap();
     assert!(output.status.success(), "{output:?}");
@@ -159,17 +160,17 @@ fn archive_list_reads_the_baseline_volume() {
 
 #[test]
 fn verify_records_match_baseline() {
-    assert_round_trip::<verify::HistoryLine>("verify/history.yaml");
-    assert_round_trip::<verify::TableSnapshot>("verify/readings.yaml");
+    assert_round_trip::<verify::HistoryLine>("stored/verify-history.yaml");
+    assert_round_trip::<verify::TableSnapshot>("stored/verify-readings.yaml");
 }
 
 #[test]
 fn verify_report_matches_baseline() {
     let mut history = verify::WriteHistory::default();
-    for line in compat::load::<Vec<Value>>("verify/history.yaml") {
+    for line in compat::load::<Vec<Value>>("stored/verify-history.yaml") {
         history.parse_chunk(&format!("{line}\n")).unwrap();
     }
-    let readings: Vec<verify::TableSnapshot> = compat::load("verify/readings.yaml");
+    let readings: Vec<verify::TableSnapshot> = compat::load("stored/verify-readings.yaml");
     let readings = readings
         .into_iter()
         .map(Ok)
@@ -184,7 +185,7 @@ fn verify_report_matches_baseline() {
         json!(verify::build_verify_report(&history, &[copy]))
     });
     compat::assert_lines(
-        "verify/report.txt",
+        "cli/verify-report.txt",
         reports.flat_map(|report| compat::describe::json("$", &report)),
     );
 }

@@ -35,72 +35,11 @@ fn crds_match_baseline() {
     for crd in [api::crd(), game_day, run].into_iter().chain(others) {
         let file = format!("crds/{}.yaml", crd.spec.names.plural);
         let current = json!(crd);
-        let mut releases: Vec<Value> = compat::load_each(&file);
-        apply_widened_rules(&mut releases[0]);
-        remove_widened_privilege_rules(&mut releases[0]);
-        for mut released in releases {
-            remove_raised_limits(&mut released, &current);
-            remove_format_rules(&mut released);
-            remove_widened_transition_rules(&mut released);
-            assert_eq!(compat::changes(&file, &released, &current), [""; 0]);
-            let schema = |crd: &Value| crd.pointer(SCHEMA).unwrap().clone();
-            assert_no_new_required_field(&file, &schema(&released), &schema(&current));
-        }
-    }
-}
-
-/// Updates the rules of 791a27b that were widened on purpose.
-fn apply_widened_rules(released: &mut Value) {
-    // See `baseline_settings_are_still_admitted`.
-    if let Some(Value::Object(config)) = released.pointer_mut(CONFIG_SCHEMA) {
-        config.remove("x-kubernetes-validations");
-        config["additionalProperties"]
-            .as_object_mut()
-            .unwrap()
-            .remove("type");
-    }
-}
-
-/// A MySQLUser accepts more privileges and databases than in 731683b0. The cases in
-/// `crates/api/tests/users` include every released value.
-fn remove_widened_privilege_rules(released: &mut Value) {
-    for field in [
-        "globalPrivileges/items",
-        "grants/items/properties/database",
-        "grants/items/properties/privileges/items",
-    ] {
-        let path = format!("{SCHEMA}/properties/spec/properties/{field}/x-kubernetes-validations");
-        if let Some(Value::Array(rules)) = released.pointer_mut(&path) {
-            rules.pop();
-        }
-    }
-}
-
-/// Their replacements have the same alternatives, and also admit a change while the cluster has no
-/// data, or for a demotion. See the `restore-`, `source-` and `-before-start` cases in `crates/api/tests/specs`.
-fn remove_widened_transition_rules(released: &mut Value) {
-    for (object, marker) in [
-        ("", "oldSelf.spec.source"),
-        ("/properties/spec", "oldSelf.adopt"),
-        ("/properties/spec", "oldSelf.restore"),
-        ("/properties/spec", "has(oldSelf.source)"),
-        (
-            "/properties/spec/properties/storage",
-            "oldSelf.storageClassName",
-        ),
-    ] {
-        let path = format!("{SCHEMA}{object}/x-kubernetes-validations");
-        if let Some(Value::Array(rules)) = released.pointer_mut(&path) {
-            rules.retain(|it| {
-                let rule = it["rule"].as_str().unwrap();
-                let is_replacement = if rule.contains("oldSelf.spec.source") {
-                    rule.contains(".demote") || rule.contains("'DemotionPending'")
-                } else {
-                    rule.contains("'Bootstrapping'")
-                };
-                is_replacement || !rule.contains(marker)
-            });
-        }
+        let mut released: Value = compat::load(&file);
+        remove_raised_limits(&mut released, &current);
+        assert_eq!(compat::changes(&file, &released, &current), [""; 0]);
+        let schema = |crd: &Value| crd.pointer(SCHEMA).unwrap().clone();
+        assert_no_new_required_field(&file, &schema(&released), &schema(&current));
     }
 }
 
@@ -128,28 +67,12 @@ fn remove_raised_limits(released: &mut Value, current: &Value) {
 /// list a field here, show in `baseline_values_are_still_admitted` that what ran is still admitted.
 #[test]
 fn baseline_fields_gain_no_rule() {
-    let releases: Vec<Value> = compat::load_each("crds/mysqlclusters.yaml");
+    let released: Value = compat::load("crds/mysqlclusters.yaml");
     let spec = |crd: &Value| crd.pointer(SCHEMA).unwrap()["properties"]["spec"].clone();
     let current = spec(&json!(api::crd()));
     let mut found = BTreeSet::new();
-    for released in &releases {
-        find_new_rules("spec", &spec(released), &current, &mut found);
-    }
-    assert_eq!(
-        Vec::from_iter(found),
-        [
-            "spec.backup.archiveEvery",
-            "spec.backup.keepFor",
-            "spec.backup.schedule",
-            "spec.backup.scratch.size",
-            "spec.backup.verifyEvery",
-            "spec.rebuild.keepArchiveFor",
-            "spec.rebuild.keepOldVolumeFor",
-            "spec.restore.cluster",
-            "spec.restore.time",
-            "spec.storage.size",
-        ]
-    );
+    find_new_rules("spec", &spec(&released), &current, &mut found);
+    assert_eq!(Vec::from_iter(found), [""; 0]);
 }
 
 /// Skips the rules of objects, which also check the fields that were added since.
@@ -180,72 +103,25 @@ fn find_new_rules(path: &str, released: &Value, current: &Value, found: &mut BTr
     }
 }
 
-/// Removes the released checks of durations, schedules, times and quantities. In the `api` crate,
-/// `baseline_values_are_still_admitted` and the cases in `tests/specs` evaluate them instead.
-fn remove_format_rules(released: &mut Value) {
-    const MARKERS: [&str; 9] = [
-        "[smhd]$",
-        "[smh]$",
-        "[sm]$",
-        "|[1-5]m)$",
-        r"( +\S+){4}$",
-        "^[0-9]{4}-",
-        "^[a-z0-9-]+/[a-z0-9-]+",
-        "@hourly",
-        "isQuantity(",
-    ];
-    let has_marker = |rule: &Value| {
-        let text = rule["rule"].as_str().unwrap();
-        MARKERS.iter().any(|marker| text.contains(marker))
-    };
-    if let Value::Array(items) = released {
-        items.iter_mut().for_each(remove_format_rules);
-    }
-    let Value::Object(schema) = released else {
-        return;
-    };
-    let is_object = schema.contains_key("properties");
-    if let Some(Value::Array(rules)) = schema.get_mut("x-kubernetes-validations")
-        && rules.iter().any(has_marker)
-    {
-        rules.retain(|rule| is_object && !has_marker(rule));
-        if rules.is_empty() {
-            schema.remove("x-kubernetes-validations");
-        }
-        if !is_object {
-            schema.remove("type");
-            schema.remove("maxLength");
-        }
-    }
-    schema.values_mut().for_each(remove_format_rules);
-}
-
-/// The values of `spec.config` are no longer only strings, and its rules are in the admission
-/// policy. The schema, the syntax rules and the managed settings must be no stricter than released.
+/// The rules of `spec.config` are in the admission policy. Its syntax rules and managed settings
+/// must be no stricter than released.
 #[test]
 fn baseline_settings_are_still_admitted() {
     let current = json!(api::crd());
     let current = current.pointer(CONFIG_SCHEMA).unwrap();
-    let any_value = json!({"maxLength": 1024, "x-kubernetes-preserve-unknown-fields": true});
-    assert_eq!(current["additionalProperties"], any_value);
     assert_eq!(current["x-kubernetes-validations"], Value::Null);
 
-    let released: Value = compat::load("crds/mysqlclusters.yaml");
-    let rules = &released.pointer(CONFIG_SCHEMA).unwrap()["x-kubernetes-validations"];
-    let rules = rules.as_array().unwrap().iter();
-    let released: Vec<String> = rules
-        .filter_map(|rule| regex_of(rule["rule"].as_str()?))
-        .collect();
+    let released: BTreeMap<String, Vec<String>> = compat::load("crds/settings.yaml");
     let policy = api::settings_policy();
     let syntax = policy
         .rules
         .iter()
         .filter_map(|rule| regex_of(&rule.expression));
-    assert_eq!(syntax.collect::<Vec<_>>(), released[..2]);
+    assert_eq!(syntax.collect::<Vec<_>>(), released["syntax"]);
     for setting in api::MANAGED_SETTINGS {
-        let name = api::setting_stem(setting.name).replace('*', ".*");
-        let regex = format!("^((loose|skip|disable|enable|maximum|plugin)_)*{name}$");
-        assert!(released.contains(&regex), "{name} used to be allowed");
+        let name = setting.name;
+        let was_managed = released["managed"].iter().any(|it| it == name);
+        assert!(was_managed, "{name} used to be allowed");
     }
 }
 
@@ -283,6 +159,8 @@ fn pod_spec_hashes_match_baseline() {
         "proxy",
         "encrypted",
         "demoted",
+        "supplied-secret",
+        "no-app-account",
     ];
     let hashes = names.into_iter().flat_map(|name| {
         let pod = manifests::pod(&cluster(name), INSTANCE, "katazuke:newer");
@@ -389,7 +267,7 @@ fn installed_object_names_and_selectors_match_baseline() {
 /// The operator finds `spec.config` in the ConfigMap by the comment that precedes it.
 #[test]
 fn settings_are_read_from_the_baseline_config_map() {
-    let settings = manifests::parse_user_config(&compat::read("kubernetes/my.cnf"));
+    let settings = manifests::parse_user_config(&compat::read("stored/my.cnf"));
     assert_eq!(settings, cluster("example").config);
 }
 
@@ -497,7 +375,7 @@ fn field_managers_match_baseline() {
 #[test]
 fn baseline_annotation_values_are_parsed() {
     let releases: Vec<BTreeMap<String, String>> =
-        compat::load_each("kubernetes/annotation-values.yaml");
+        compat::load_each("stored/annotation-values.yaml");
     let mut values: BTreeMap<String, String> = releases.into_iter().flatten().collect();
 
     let kept = values.remove(labels::KEPT_BECAUSE).unwrap();
@@ -525,7 +403,7 @@ fn baseline_annotation_values_are_parsed() {
 
 #[test]
 fn baseline_replacement_annotations_are_parsed() {
-    let cluster: MySQLCluster = compat::load("kubernetes/replacement.yaml");
+    let cluster: MySQLCluster = compat::load("stored/replacement-annotations.yaml");
     let replaced: Vec<&str> = replacement::replaced_uids(&cluster).collect();
     assert_eq!(replaced, ["first", "second"]);
     assert_eq!(replacement::restored_generation(&cluster), Some(4));

@@ -37,7 +37,7 @@ fn reasons_match_baseline() {
 /// The account attribute and the table that record which resource owns an account or a database.
 #[test]
 fn ownership_records_match_baseline() {
-    let file = "ownership-records.txt";
+    let file = "stored/ownership-records.txt";
     let source = shipped_source(&crates().join("agent/src"));
     let released = compat::read(file);
     compat::assert_lines(file, released.lines().filter(|text| source.contains(text)));

@@ -16,11 +16,8 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 type Route = (String, String, Value, u16);
 
 fn routes(listener: &str) -> Vec<Route> {
-    let releases = compat::load_each::<BTreeMap<String, Vec<Route>>>("routes.yaml").into_iter();
-    let routes: Vec<Route> = releases
-        .filter_map(|mut release| release.remove(listener))
-        .flatten()
-        .collect();
+    let mut listeners: BTreeMap<String, Vec<Route>> = compat::load("routes.yaml");
+    let routes = listeners.remove(listener).unwrap_or_default();
     assert!(!routes.is_empty(), "the baseline has no {listener} routes");
     routes
 }

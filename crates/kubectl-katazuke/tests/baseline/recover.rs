@@ -3,10 +3,10 @@
 use std::cell::RefCell;
 use std::io;
 
-use recovery::{Export, Primary, Recovery, Report, TableReport};
+use recovery::{Cause, Conflicts, Export, Primary, Recovery, Report, TableReport};
 use serde_json::json;
 
-const EXPORT: &str = "wire/recovery-export.yaml";
+const EXPORT: &str = "stored/recovery-export.yaml";
 
 #[test]
 fn messages() {
@@ -15,6 +15,7 @@ fn messages() {
     compat::assert_round_trip::<recovery::Logged>("wire/recovery-logged.yaml");
     let current = json!({
         "batch-rows": recovery::BATCH_ROWS_MAX,
+        "database-prefix": recovery::DATABASE_PREFIX,
         "export-file": recovery::EXPORT_FILE,
         "stage-ready": recovery::READY,
     });
@@ -41,7 +42,14 @@ impl Primary for FirstScript {
 /// A later plugin continues a recovery from these tables, and compares the stored hashes with its own.
 #[tokio::test]
 async fn tables_and_hashes_of_the_recovery_database() {
-    let [export]: [Export; 1] = compat::load(EXPORT);
+    let mut lines = Vec::new();
+    for export in compat::load_each::<Vec<Export>>(EXPORT).iter().flatten() {
+        lines.extend(tables_and_hashes(export).await);
+    }
+    compat::assert_lines("stored/recovery-sql.txt", lines);
+}
+
+async fn tables_and_hashes(export: &Export) -> Vec<String> {
     let primary = FirstScript::default();
     let recovery = Recovery {
         primary: &primary,
@@ -49,27 +57,49 @@ async fn tables_and_hashes_of_the_recovery_database() {
         by_value: false,
         merge: false,
     };
-    let result = recovery.load(&export, async |_| Ok(Vec::new())).await;
+    let result = recovery.load(export, async |_| Ok(Vec::new())).await;
     assert_eq!(result.unwrap_err().to_string(), "recorded");
     let table = &export.damage.tables[0];
     let script = primary.0.take();
-    let expressions = [table.hash("s"), table.name.signature()];
-    let lines = script.lines().map(str::to_owned).chain(expressions);
-    compat::assert_lines("stored/recovery-sql.txt", lines);
+    let expressions = [
+        table.hash("s"),
+        table.name.signature(),
+        table.changed_columns("o", "n"),
+    ];
+    let lines = script.lines().map(str::to_owned);
+    lines.chain(expressions).collect()
 }
 
 #[test]
 fn json_output() {
+    let causes = [
+        Cause::Mergeable,
+        Cause::Written,
+        Cause::WrittenWithoutKey,
+        Cause::KeyTaken,
+        Cause::ParentReplaced,
+        Cause::TableChanged,
+        Cause::ParentMissing,
+        Cause::Constraint,
+    ];
+    let conflicts = |cause| Conflicts {
+        cause,
+        rows: 1,
+        keys: vec!["5".to_owned()],
+    };
     let table = TableReport {
         conflicting_keys: vec!["5".to_owned()],
+        causes: causes.map(conflicts).to_vec(),
         refusal: Some("example"),
+        refusal_action: Some("example"),
         ..TableReport::default()
     };
-    let report = Report {
+    let mut report = Report {
         tables: vec![table],
         omissions: vec!["example".to_owned()],
         ..Report::default()
     };
+    report.transaction_sizes.add(1);
     let lines = compat::describe::json("$", &json!(report));
     compat::assert_lines("cli/recover-output.txt", lines);
 }

@@ -21,12 +21,12 @@ fn record_parse_error() -> RecordParseError {
 
 #[test]
 fn ha_status_is_read_and_written_without_loss() {
-    let stored = compat::load_each::<Vec<HaRecord>>("status/ha.yaml").concat();
+    let stored = compat::load_each::<Vec<HaRecord>>("stored/ha.yaml").concat();
     let written: Vec<HaRecord> = stored
         .iter()
         .map(|stored| record::to_status(&record::from_status(Some(stored)).unwrap()))
         .collect();
-    compat::assert_document("status/ha.yaml", &written);
+    compat::assert_document("stored/ha.yaml", &written);
 }
 
 #[test]

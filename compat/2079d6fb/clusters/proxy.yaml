@@ -1,0 +1,13 @@
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: db, uid: 6f2f4f6a-9a53-4c7e-9c3f-0d7f5c1a2b3c}
+spec:
+  image: mysql:9.7
+  storage:
+    size: 20Gi
+    autoExpand: {maxSize: 100Gi}
+  maintenanceWindow: {schedule: 0 3 * * 0, duration: 2h, timeZone: Europe/Lisbon}
+  proxy:
+    allowFrom:
+    - podSelector:
+        matchLabels: {app: shop}

@@ -1,0 +1,1 @@
+- {cause: unknown, equalAt: null, foundAt: 3, kind: Account, object: example, server: 4e11fa47-71ca-11e1-9e33-c80aa9429562}

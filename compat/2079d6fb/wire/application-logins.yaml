@@ -1,0 +1,4 @@
+- {kind: Pending}
+- {kind: Succeeding}
+- {kind: Failing, message: example}
+- {kind: Unchecked, message: example}

@@ -1,0 +1,2 @@
+- {grace_period_seconds: 300}
+- {grace_period_seconds: 300, is_disabled: true}

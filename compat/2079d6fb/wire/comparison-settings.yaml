@@ -1,0 +1,1 @@
+- {every_seconds: 1, load_percent: 2}

@@ -1,0 +1,1 @@
+- {cluster_uid: example-cluster-uid, pages_max: 1}

@@ -1,0 +1,4 @@
+- pages:
+  - [1, 2]
+  tablespaces:
+    '1': shop/orders

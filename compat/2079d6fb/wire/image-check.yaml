@@ -1,0 +1,2 @@
+- error: example
+  version: '9.7.0'

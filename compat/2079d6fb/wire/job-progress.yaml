@@ -1,0 +1,1 @@
+- {percent: 50, stage: Uploading}

@@ -1,0 +1,10 @@
+- {kind: Done}
+- {kind: Started}
+- {kind: Refused, message: example-message, refusal: Stale}
+- {kind: Refused, message: example-message, refusal: NotMe}
+- {kind: Refused, message: example-message, refusal: WrongState}
+- {kind: Refused, message: example-message, refusal: Errant}
+- {kind: Refused, message: example-message, refusal: Blocked}
+- {kind: Refused, message: example-message, refusal: NoSpace}
+- {kind: Refused, message: example-message, refusal: Unknown}
+- {kind: Failed, message: example-message}

@@ -1,0 +1,6 @@
+- Unchecked
+- Ready
+- Comparing
+- Incomplete
+- Handled
+- {Blocked: example}

@@ -1,0 +1,2 @@
+- {hold: 2, stream: 1}
+- {has_inspected: true, hold: 2, stream: 1}

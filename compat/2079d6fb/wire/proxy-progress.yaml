@@ -1,0 +1,2 @@
+- {is_complete: true, preparation: 2, stage: Release, stream: 1}
+- {is_complete: false, preparation: 2, stage: Finish, stream: 1}

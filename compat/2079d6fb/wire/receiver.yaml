@@ -1,0 +1,1 @@
+['Yes', Connecting, 'No']

@@ -1,0 +1,5 @@
+- {host: legacy.example.com, password: example, port: 3306, seed: Clone, tls: Disabled, user: migration}
+- {host: legacy.example.com, password: example, port: 3306, seed: Logical, tls: Required, user: migration}
+- {host: legacy.example.com, password: example, port: 3306, seed: null, tls: VerifyIdentity, user: migration}
+- {copy_connections: 2, host: legacy.example.com, mebibytes_per_second: 3, password: example, port: 3306, seed: Logical, tls: VerifyCA, user: migration}
+- {compress: true, host: west.example.com, password: example, port: 3306, seed: null, tls: VerifyCA, user: peer}

@@ -1,0 +1,8 @@
+- null
+- Demoted: {peer: 4e11fa47-71ca-11e1-9e33-c80aa9429562}
+- Following: {own: '4e11fa47-71ca-11e1-9e33-c80aa9429562:1-2', source: 3e11fa47-71ca-11e1-9e33-c80aa9429562, verdict: Ready}
+- Demoted: {id: move-1, peer: 4e11fa47-71ca-11e1-9e33-c80aa9429562}
+- Withdrawn: {id: move-1}
+- Declined: {id: move-1}
+- Promoting
+- Following: {own: '4e11fa47-71ca-11e1-9e33-c80aa9429562:1-2', source: 3e11fa47-71ca-11e1-9e33-c80aa9429562, verdict: Ready, will_promote: true}

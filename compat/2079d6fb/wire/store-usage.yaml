@@ -1,0 +1,1 @@
+- {backups: 1, cluster: db/shop/5b1f, lastWriteAt: 3, prefix: v1/db/shop/5b1f/, sizeBytes: 2}

@@ -1,0 +1,2 @@
+- {refused: example-refused}
+- {refused: null}

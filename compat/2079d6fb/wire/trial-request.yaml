@@ -1,0 +1,1 @@
+- {my_cnf: example-my-cnf}

@@ -1,0 +1,2 @@
+- my_cnf: example
+  target: '9.7'

@@ -1,0 +1,5 @@
+- problems:
+  - advice: example
+    cause: example
+    count: 1
+    names: [shop.orders]

@@ -1,0 +1,1 @@
+- {class: fast, size: 20Gi, nodes: example-digest, scheduling: other-digest}

@@ -1,0 +1,4 @@
+- resources:
+    limits: {memory: 4Gi}
+  podTemplate:
+    imagePullSecrets: [{name: registry}]
