@@ -1,6 +1,0 @@
-properties:
-  image:
-    properties:
-      architectures:
-        items:
-          enum: [any]

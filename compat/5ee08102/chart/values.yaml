@@ -1,2 +1,0 @@
-image:
-  architectures: [amd64, any]

@@ -1,4 +1,0 @@
-- kind: ValidatingAdmissionPolicy
-  metadata: {name: katazuke-mysql-resources}
-- kind: ValidatingAdmissionPolicyBinding
-  metadata: {name: katazuke-mysql-resources}

@@ -1,1 +1,0 @@
-- {class: fast, size: 20Gi, nodes: example-digest, scheduling: other-digest}

@@ -1,4 +1,0 @@
-- resources:
-    limits: {memory: 4Gi}
-  podTemplate:
-    imagePullSecrets: [{name: registry}]

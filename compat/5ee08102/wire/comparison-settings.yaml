@@ -1,1 +1,0 @@
-- {every_seconds: 1, load_percent: 2}

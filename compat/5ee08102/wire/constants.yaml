@@ -1,1 +1,0 @@
-{compare-exit-incomplete: 8, proxy-forecast-path: /forecast}

@@ -1,2 +1,0 @@
-- switchovers:
-  - {requested: shop-1, target: shop-1, blocker: example}

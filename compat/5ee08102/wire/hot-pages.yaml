@@ -1,1 +1,0 @@
-- {tablespaces: {'1': shop/orders}, pages: [[1, 2]]}

@@ -1,1 +1,0 @@
-{encryption-dir: /etc/katazuke/encryption}

@@ -1,3 +1,0 @@
-- {cluster_uid: example-cluster-uid, action: {Check: {primary: 3e11fa47-71ca-11e1-9e33-c80aa9429562}}}
-- {cluster_uid: example-cluster-uid, action: Load}
-- {cluster_uid: example-cluster-uid, action: {Store: {revision: [1, 2]}}}

@@ -1,1 +1,0 @@
-- {mysql_port: 3306, obstacle: example, ledger: {revision: [1, 2]}}

@@ -1,5 +1,0 @@
-- instance: shop-1
-  incarnation: example
-  seen: {version: 1, epoch: 2}
-  executed: '3e11fa47-71ca-11e1-9e33-c80aa9429562:1-9'
-  has_applied: true

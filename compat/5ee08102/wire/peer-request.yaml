@@ -1,1 +1,0 @@
-- {cluster_uid: example-cluster-uid, wait_for: '3e11fa47-71ca-11e1-9e33-c80aa9429562:1-9', wait_milliseconds: 1}

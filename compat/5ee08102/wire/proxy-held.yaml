@@ -1,1 +1,0 @@
-- {stream: 1, hold: 2, has_inspected: true}

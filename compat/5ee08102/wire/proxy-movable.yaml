@@ -1,1 +1,0 @@
-- connections: {'1': StoredProgram}

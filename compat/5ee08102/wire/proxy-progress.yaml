@@ -1,2 +1,0 @@
-- {stream: 1, preparation: 2, stage: Release, is_complete: true}
-- {stream: 1, preparation: 2, stage: Finish, is_complete: false}

@@ -1,1 +1,0 @@
-{secret-proxy-tls: shop-proxy-tls}

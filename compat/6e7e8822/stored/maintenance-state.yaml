@@ -1,5 +1,0 @@
-- resources:
-    limits: {memory: 4Gi}
-  podTemplate:
-    nodeSelector: {pool: database}
-  started: {isRestarting: true, requestedVolumes: example}

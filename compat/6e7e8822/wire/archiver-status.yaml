@@ -1,2 +1,0 @@
-- completeUntil: 1
-  catalog: {readAt: 2, backups: [], unrestoredPredecessor: db/shop/5b1f}

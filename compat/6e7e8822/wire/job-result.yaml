@@ -1,2 +1,0 @@
-- predecessor: db/shop/5b1f
-- predecessor: null

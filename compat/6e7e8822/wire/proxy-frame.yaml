@@ -1,1 +1,0 @@
-- {stream: 1, serving: 2, hold: 3, mysql_port: 3306, instances: [192.0.2.1]}

@@ -1,1 +1,0 @@
-- {target: '9.7', my_cnf: example}

@@ -1,2 +1,0 @@
-- problems:
-  - {cause: example, names: [shop.orders], count: 1, advice: example}

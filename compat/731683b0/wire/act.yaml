@@ -1,1 +1,0 @@
-- {kind: CommitEmpty, gtids: '3e11fa47-71ca-11e1-9e33-c80aa9429562:1-9'}

@@ -1,1 +1,0 @@
-- {version: 9.7.0, error: example}

@@ -1,1 +1,0 @@
-- {stage: Uploading, percent: 50}

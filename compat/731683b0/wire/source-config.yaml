@@ -1,3 +1,0 @@
-- {host: legacy.example.com, port: 3306, user: migration, password: example, tls: Disabled, seed: Clone}
-- {host: legacy.example.com, port: 3306, user: migration, password: example, tls: Required, seed: Logical}
-- {host: legacy.example.com, port: 3306, user: migration, password: example, tls: VerifyIdentity, seed: null}

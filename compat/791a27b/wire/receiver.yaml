@@ -1,1 +1,0 @@
-['Yes', Connecting, 'No']

@@ -1,2 +1,0 @@
-- {refused: example-refused}
-- {refused: null}

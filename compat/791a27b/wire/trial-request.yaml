@@ -1,1 +1,0 @@
-- {my_cnf: example-my-cnf}

@@ -1,3 +1,0 @@
-archiver-deployment:
-  metadata:
-    annotations: {mysql.katazuke.dev/supports-replace: 'true'}

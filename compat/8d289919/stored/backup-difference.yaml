@@ -1,1 +1,0 @@
-- {server: 4e11fa47-71ca-11e1-9e33-c80aa9429562, object: example, kind: Object, foundAt: 3, equalAt: null, cause: unknown}

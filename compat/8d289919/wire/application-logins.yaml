@@ -1,4 +1,0 @@
-- {kind: Pending}
-- {kind: Succeeding}
-- {kind: Failing, message: example}
-- {kind: Unchecked, message: example}

@@ -1,1 +1,0 @@
-- {grace_period_seconds: 300}

@@ -1,3 +1,0 @@
-- catalog:
-    readAt: 1
-    encryption: {recoveryKeys: [new], removedRecoveryKeys: [old]}

@@ -1,1 +1,0 @@
-demotion-file: demotion

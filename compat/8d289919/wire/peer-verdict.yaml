@@ -1,1 +1,0 @@
-[Unchecked, Ready, Comparing, Incomplete, Handled, {Blocked: example}]

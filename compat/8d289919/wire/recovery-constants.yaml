@@ -1,3 +1,0 @@
-batch-rows: 1000
-export-file: export
-stage-ready: Ready

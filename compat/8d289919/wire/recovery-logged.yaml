@@ -1,4 +1,0 @@
-- Damage
-- Write: {watch: 0, key: '5', at: 1}
-- Percent: 2
-- End: 3

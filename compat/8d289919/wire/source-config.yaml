@@ -1,1 +1,0 @@
-- {host: west.example.com, port: 3306, user: peer, password: example, tls: VerifyCA, compress: true}

@@ -1,2 +1,0 @@
-- state: {kind: Following}
-  is_demoted: true

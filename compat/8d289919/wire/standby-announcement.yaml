@@ -1,3 +1,0 @@
-- null
-- Demoted: {peer: 4e11fa47-71ca-11e1-9e33-c80aa9429562}
-- Following: {source: 3e11fa47-71ca-11e1-9e33-c80aa9429562, own: '4e11fa47-71ca-11e1-9e33-c80aa9429562:1-2', verdict: Ready}

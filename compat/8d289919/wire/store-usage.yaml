@@ -1,1 +1,0 @@
-- {cluster: db/shop/5b1f, prefix: v1/db/shop/5b1f/, backups: 1, sizeBytes: 2, lastWriteAt: 3}
