@@ -262,8 +262,9 @@ pub(super) fn maintain_primary(observed: &Observed) -> PlanBuilder {
     let behind = observed
         .agent(primary.ordinal)
         .is_some_and(|agent| agent.seen_version < record.version);
-    // A cancellation needs a report from after the withdrawal.
-    let behind = behind || (is_withdrawn && server.as_of_version < record.version);
+    // A cancellation needs a report from after the withdrawal, and `renew_epoch` from after the mark.
+    let awaits_report = is_withdrawn || record.not_strict == Some(record.epoch);
+    let behind = behind || (awaits_report && server.as_of_version < record.version);
     let has_stale_version = behind && server.access == ClientAccess::Writes;
     let refresh = !opens && (is_any_replica_connecting(observed) || has_stale_version);
     if needs_report || refresh || server.semi_sync != (desired > 0).then_some(desired) {
@@ -386,6 +387,9 @@ pub(super) fn record_not_strict(observed: &Observed) -> Option<Record> {
 }
 
 /// Ends a non-strict epoch once k members hold all the primary's data, which re-enables failover.
+///
+/// The report must be newer than the mark. An agent keeps its last report while mysqld does not
+/// answer, so an older one looks healthy during the very shutdown that caused the mark.
 pub(super) fn renew_epoch(observed: &Observed) -> Option<Record> {
     let server = observed.primary_server()?;
     let record = &observed.record;
@@ -394,7 +398,8 @@ pub(super) fn renew_epoch(observed: &Observed) -> Option<Record> {
         && server.semi_sync == Some(record.k)
         && record.transition.is_none();
     let due = is_enforcing
-        && unreplicated_commits_reason(observed).is_some()
+        && record.not_strict == Some(record.epoch)
+        && server.as_of_version >= record.version
         && attached_ackers(observed).len() >= record.k as usize
         && is_fully_replicated(observed, server);
     due.then(|| Record {
