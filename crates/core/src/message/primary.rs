@@ -33,6 +33,9 @@ impl Render for PrimaryFailure {
             Self::SlowStart => format!(
                 "mysqld on the primary {primary} is still starting, and a replica is ready to take over."
             ),
+            Self::StoppingUnopened => format!(
+                "The primary {primary} is shutting down and accepts no writes, so a replica takes over."
+            ),
             Self::DataLost(uuid) => format!(
                 "The primary {primary} has lost its data, which interrupts service. Its volume no \
                  longer contains server {uuid}."
@@ -51,6 +54,10 @@ impl Render for PrimaryFailure {
             ),
             Self::WithinTimeout(symptom) => format!(
                 "{} Failover is considered after {timeout} s without contact.",
+                symptom.render(observed)
+            ),
+            Self::Unconfirmed(symptom) if **symptom == Self::Unresponsive => format!(
+                "{} Replicas still receive its heartbeats, so no failover is started.",
                 symptom.render(observed)
             ),
             Self::Unconfirmed(symptom) => format!(

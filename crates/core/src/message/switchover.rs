@@ -12,7 +12,7 @@ impl fmt::Display for SwitchoverTrigger {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Request(id) => write!(f, "request {id}"),
-            Self::PodDeleted => f.write_str("the primary's Pod is being deleted"),
+            Self::Shutdown => f.write_str("the primary is shutting down"),
             Self::ScaleDown => f.write_str("a scale-down removes the primary"),
             Self::ManualFence => f.write_str("the primary is being manually fenced"),
             Self::DiskFull => f.write_str("the primary's volume is full"),

@@ -20,6 +20,7 @@ pub enum PrimaryFailure {
     MysqldExited,
     ContainerKilled,
     SlowStart,
+    StoppingUnopened,
     DataLost(Uuid),
     Unresponsive,
     Unreachable(ContactFailure),

@@ -9,7 +9,7 @@ use crate::record::Ordinal;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SwitchoverTrigger {
     Request(String),
-    PodDeleted,
+    Shutdown,
     ScaleDown,
     ManualFence,
     DiskFull,

@@ -85,8 +85,10 @@ pub(crate) fn rank(observed: &Observed, ordinal: Ordinal, backlog: u128) -> impl
     (
         server.is_some_and(|server| server.filtered.is_some()),
         observed.record.mark(ordinal).is_some(),
-        // Both must be started before they can accept writes.
-        server.is_none() || active_filter(observed, ordinal).is_some(),
+        // All three must be started before they can accept writes.
+        server.is_none()
+            || active_filter(observed, ordinal).is_some()
+            || observed.agent(ordinal).is_some_and(|it| it.terminating),
         // An older server cannot replicate from a newer one.
         server.map(|server| server.version),
         observed.is_disk_full(ordinal),

@@ -4,7 +4,8 @@
 
 use crate::differences::marking::record_findings;
 use crate::observed::{
-    Agent, Mysqld, Observed, ReceiverState, ReplicationErrorKind, Seen, Server, Volume,
+    Agent, ClientAccess, Mysqld, Observed, ReceiverState, ReplicationErrorKind, Seen, Server,
+    Volume,
 };
 use crate::reason::{ContactFailure, FailoverBlocker, PrimaryFailure, ResumeBlocker};
 use crate::record::{Epoch, Member, Ordinal};
@@ -18,6 +19,7 @@ use crate::replication::slow_failover::{
     is_failover_slow, isolated_primary_failure, lacks_sound_candidate, slow_start_failure,
 };
 use crate::replication::stale_volume::stale_volume_reason;
+use crate::replication::switchover::freeze::is_primary_terminating;
 use crate::storage::disk_space::DiskSpace;
 use crate::waits::{DISK_FULL_FAILOVER_MILLISECONDS, UNRESPONSIVE_THRESHOLD_MILLISECONDS};
 
@@ -128,6 +130,9 @@ pub fn detect_failure(observed: &Observed, primary: &Member) -> FailureVerdict {
         return FailureVerdict::Confirmed(reason);
     }
     match classify_primary(observed, primary) {
+        PrimaryState::Responding if stops_before_opening(observed) => {
+            FailureVerdict::Confirmed(PrimaryFailure::StoppingUnopened)
+        }
         PrimaryState::Responding => match stale_volume_reason(observed, primary)
             .or_else(|| isolated_primary_failure(observed))
         {
@@ -172,10 +177,27 @@ fn has_sound_successor(observed: &Observed) -> bool {
         && record_findings(observed).is_none()
 }
 
+/// Whether the primary was told to stop before it accepted writes, and a member that stays can take
+/// over. It will never open, and a switchover needs attached members and no other transition.
+pub(crate) fn stops_before_opening(observed: &Observed) -> bool {
+    let record = &observed.record;
+    let is_closed = |server: &Server| server.access != ClientAccess::Writes;
+    let stays = |member: &Member| {
+        let agent = observed.agent(member.ordinal);
+        agent.is_some_and(|agent| agent.server().is_some() && !agent.terminating)
+    };
+    let cannot_switch_over = record.is_promoting()
+        || (!record.is_replacing_primary() && attached_ackers(observed).is_empty());
+    is_primary_terminating(observed)
+        && observed.primary_server().is_some_and(is_closed)
+        && cannot_switch_over
+        && record.ackers.iter().any(stays)
+        && has_sound_successor(observed)
+}
+
 /// Whether an agent that closed its state stream after this report, and whose port now refuses
-/// connections, was killed together with mysqld. It reports SIGTERM and the start of any shutdown
-/// at once, and as PID 1 it takes mysqld with it. A kill that overtakes such a report is
-/// indistinguishable from a plain kill for the kubelet too.
+/// connections, was killed together with mysqld. It reports SIGTERM at once, and as PID 1 it takes
+/// mysqld with it.
 pub fn ended_without_shutdown(last: &Agent, epoch: Epoch) -> bool {
     matches!(last.mysqld, Mysqld::Running(_) | Mysqld::Dying(_))
         && !last.terminating
@@ -293,7 +315,21 @@ fn confirm_with_replicas(observed: &Observed, symptom: PrimaryFailure) -> Failur
             by: silent,
         });
     }
-    FailureVerdict::Unconfirmed(PrimaryFailure::Unconfirmed(Box::new(symptom)))
+    // A member's timer also restarts when it is pointed at the primary, which proves no heartbeat.
+    let hears_primary = |member: &Member| {
+        let replication = observed
+            .server(member.ordinal)
+            .and_then(|it| it.replication.as_ref());
+        let agent = observed.agent(member.ordinal);
+        let silence = agent.and_then(|it| it.source_silent_milliseconds);
+        replication.is_some_and(|it| it.receiver == ReceiverState::Yes)
+            && silence.is_some_and(|it| it < UNRESPONSIVE_THRESHOLD_MILLISECONDS)
+    };
+    FailureVerdict::Unconfirmed(if observed.record.ackers.iter().any(hears_primary) {
+        PrimaryFailure::Unconfirmed(Box::new(symptom))
+    } else {
+        PrimaryFailure::WithinTimeout(Box::new(symptom))
+    })
 }
 
 /// Whether a quorum reports a silent primary. Unreachable members do not count here.

@@ -3,7 +3,7 @@
 
 pub(crate) mod degraded_reasons;
 mod first_start;
-pub(crate) mod lost_node;
+pub mod lost_node;
 mod scale_down;
 mod serving;
 mod stale_record;
@@ -23,8 +23,8 @@ use crate::replication::demotion::opening_obstacle;
 use crate::replication::election::{Election, elect};
 use crate::replication::primary_health::{
     FailureVerdict, PrimaryState, briefly_unreachable_candidate, check_failover_possible,
-    check_restart_in_place, classify_primary, detect_failure, unreplicated_commits_reason,
-    unverified_adoption_reason,
+    check_restart_in_place, classify_primary, detect_failure, stops_before_opening,
+    unreplicated_commits_reason, unverified_adoption_reason,
 };
 use crate::replication::replica_state::ReplicaState;
 use crate::replication::rollout::is_only_instance_restarting;
@@ -397,6 +397,7 @@ fn judge_promoting(observed: &Classified<'_>) -> Option<Diagnosis> {
         ));
     }
     match classify_primary(observed, primary) {
+        PrimaryState::Responding if stops_before_opening(observed) => None,
         PrimaryState::Responding | PrimaryState::Starting => {
             let connected = attached_ackers(observed).len();
             let closed = opening_obstacle(observed).map(StandbyReason::Demotion);

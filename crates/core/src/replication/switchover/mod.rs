@@ -29,7 +29,7 @@ pub(crate) struct PendingSwitchover {
 
 /// The ID prefixes of automatic switchovers, and their causes.
 const AUTOMATIC_TRIGGERS: [(&str, SwitchoverTrigger); 7] = [
-    (POD_DELETION, SwitchoverTrigger::PodDeleted),
+    (POD_DELETION, SwitchoverTrigger::Shutdown),
     (SCALE_DOWN, SwitchoverTrigger::ScaleDown),
     (FENCE, SwitchoverTrigger::ManualFence),
     (DISK_FULL, SwitchoverTrigger::DiskFull),
@@ -188,7 +188,7 @@ pub(crate) fn check_retry_interval(
     })
 }
 
-/// The primary's Pod is being deleted.
+/// The primary's Pod is being deleted, or its agent was told to stop, as when its node shuts down.
 pub(crate) fn is_primary_pod_deleted(observed: &Observed) -> bool {
     let Some(primary) = observed.record.primary_ordinal() else {
         return false;
