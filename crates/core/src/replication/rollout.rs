@@ -39,8 +39,11 @@ pub(crate) fn other_replicas(
         .filter(move |ordinal| *ordinal != except && Some(*ordinal) != primary)
 }
 
+/// A former primary that only keeps its clients out counts, because it can acknowledge and take over.
 pub(crate) fn is_healthy_replica(observed: &Classified<'_>, ordinal: Ordinal) -> bool {
-    is_pod_stable(observed, ordinal) && *observed.replica_state(ordinal) == ReplicaState::Acker
+    let state = observed.replica_state(ordinal);
+    is_pod_stable(observed, ordinal)
+        && matches!(state, ReplicaState::Acker | ReplicaState::Draining)
 }
 
 pub(crate) fn other_replicas_healthy(observed: &Classified<'_>, except: Ordinal) -> bool {

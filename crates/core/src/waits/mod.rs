@@ -2,6 +2,7 @@
 //! leader resets the timers, which only lengthens a wait or causes an extra retry.
 
 mod deadline;
+mod endpoints;
 mod progress;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +25,7 @@ use crate::replication::switchover::freeze::{is_primary_frozen, primary_with_fai
 use crate::situation::degraded_reasons::is_acker_lagging;
 use crate::storage::disk_space::DiskSpace;
 use crate::storage::fsync_latency::is_volume_slow;
+use endpoints::EndpointHistory;
 use progress::ProgressHistory;
 
 pub use deadline::{UNRESPONSIVE_THRESHOLD_MILLISECONDS, next_timeout_milliseconds};
@@ -63,8 +65,9 @@ pub const SWITCHOVER_RETRY_MILLISECONDS: u64 = 60_000;
 pub const CATCH_UP_TIMEOUT_MILLISECONDS: u64 = 5_000;
 
 /// How long a former primary rejects logins after leaving the primary Service. kube-proxy can lag
-/// by a second (`minSyncPeriod`), and a client that connected then would fail every write.
-pub const ENDPOINT_DRAIN_MILLISECONDS: u64 = 2_000;
+/// by its `minSyncPeriod`, which is 10 s on some platforms. A client that connected then would stay
+/// on a replica and fail every write.
+pub const ENDPOINT_DRAIN_MILLISECONDS: u64 = 15_000;
 
 /// How long a promotion relies on the members alone before other instances may rejoin.
 pub const REJOIN_DELAY_MILLISECONDS: u64 = 1_000;
@@ -120,8 +123,7 @@ pub struct WaitTimers {
     frozen: Option<u64>,
     /// The time of the last failure, because the condition itself clears immediately.
     freeze_failed: BTreeMap<Ordinal, u64>,
-    /// The last time at which the Service routed to each former primary.
-    stale_endpoints: BTreeMap<Ordinal, u64>,
+    endpoints: EndpointHistory,
     overtaken: Option<u64>,
     progress: ProgressHistory,
 }
@@ -143,10 +145,11 @@ impl WaitTimers {
             applier_stopped,
             frozen,
             freeze_failed,
-            stale_endpoints,
+            stale_endpoints: _,
             overtaken,
         } = timed_conditions(observed);
         self.progress.update(observed, now);
+        self.endpoints.update(observed, now);
         self.too_few_ackers = too_few_ackers.then(|| self.too_few_ackers.unwrap_or(now));
         self.unwritable = unwritable.then(|| self.unwritable.unwrap_or(now));
         self.disk_full = disk_full.then(|| self.disk_full.unwrap_or(now));
@@ -170,21 +173,10 @@ impl WaitTimers {
                 *since = now;
             }
         }
-        let last = |all: &mut BTreeMap<Ordinal, u64>, active: BTreeSet<Ordinal>, longest: u64| {
-            all.retain(|_, at| now.saturating_sub(*at) < longest);
-            all.extend(active.into_iter().map(|ordinal| (ordinal, now)));
-        };
-        let freeze_failed = freeze_failed.into_iter().collect();
-        last(
-            &mut self.freeze_failed,
-            freeze_failed,
-            SWITCHOVER_RETRY_MILLISECONDS,
-        );
-        last(
-            &mut self.stale_endpoints,
-            stale_endpoints,
-            ENDPOINT_DRAIN_MILLISECONDS,
-        );
+        self.freeze_failed
+            .retain(|_, at| now.saturating_sub(*at) < SWITCHOVER_RETRY_MILLISECONDS);
+        self.freeze_failed
+            .extend(freeze_failed.map(|ordinal| (ordinal, now)));
     }
 
     /// The elapsed time of each timer.
@@ -209,7 +201,7 @@ impl WaitTimers {
             applier_stopped_milliseconds: all(&self.applier_stopped),
             frozen_milliseconds: self.frozen.map_or(0, until_now),
             freeze_failed_milliseconds: all(&self.freeze_failed),
-            stale_endpoint_milliseconds: all(&self.stale_endpoints),
+            stale_endpoint_milliseconds: self.endpoints.elapsed(now_milliseconds),
             overtaken_milliseconds: self.overtaken.map_or(0, until_now),
             caught_up_milliseconds: self.progress.behind.elapsed(now_milliseconds),
             received_late_milliseconds: self.progress.late.elapsed(now_milliseconds),
