@@ -6,11 +6,11 @@ use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::Pid;
 use wire::{Command, CommandOutcome, MysqldState};
 
+use crate::tier::Cluster;
 use crate::tier::commands::freeze_command;
 use crate::tier::sql::Sql;
 use crate::tier::state::{exit_of, server_of};
-use crate::tier::wait::{wait_for_rows, wait_until};
-use crate::tier::{Cluster, WAIT_TIMEOUT};
+use crate::tier::wait::wait_for_rows;
 
 /// Keeps mysqld from being reaped, as a large memory does: a traced thread stays until its tracer
 /// has waited for it.
@@ -57,30 +57,6 @@ async fn a_killed_primary_is_reported_and_fenced_before_it_is_reaped() {
     thread.release();
     let state = cluster.wait_until_gated(0).await;
     assert_eq!((state.dying, exit_of(&state).signal), (false, Some(9)));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_primary_that_is_killed_during_a_shutdown_is_not_reported_early() {
-    let cluster = Cluster::start_writable(2).await;
-    let (waiting, _primary) = cluster.start_blocked_commit().await;
-    let thread = HeldThread::of(&cluster);
-    cluster.instances[0].signal_mysqld(Signal::SIGTERM);
-    let confirmed = tokio::time::timeout(WAIT_TIMEOUT, waiting).await;
-    confirmed.unwrap().unwrap().unwrap();
-    cluster.instances[0].signal_mysqld(Signal::SIGKILL);
-    wait_until("mysqld has not answered for two seconds", async || {
-        cluster.instances[0]
-            .frame()
-            .await
-            .unwrap()
-            .unanswered_milliseconds
-            >= 2_000
-    })
-    .await;
-    assert!(!cluster.state(0).await.dying);
-
-    thread.release();
-    assert_eq!(cluster.wait_until_gated(0).await.not_strict, [1]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

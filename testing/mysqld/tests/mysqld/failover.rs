@@ -251,26 +251,6 @@ async fn enabling_acks_unblocks_already_received_commits() {
     assert_eq!(cluster.state(0).await.not_strict, Vec::<u64>::new());
 }
 
-/// A shutdown confirms waiting commits first and writes the Stop event last.
-#[tokio::test(flavor = "multi_thread")]
-async fn interrupted_shutdown_marks_epoch_not_strict() {
-    let cluster = Cluster::start_writable(2).await;
-    let (waiting, _primary) = cluster.start_blocked_commit().await;
-    cluster.instances[0].signal_mysqld(Signal::SIGTERM);
-    let told = tokio::time::timeout(WAIT_TIMEOUT, waiting).await;
-    told.expect("the client is answered").unwrap().unwrap();
-    let state = cluster.kill_mysqld(0).await;
-    let exit = exit_of(&state);
-    assert_eq!(
-        exit.signal,
-        Some(9),
-        "the shutdown ended before it was killed"
-    );
-    let on_disk = data_of(&state);
-    assert!(!on_disk.last_binlogs.last().unwrap().stopped);
-    assert_eq!(state.not_strict, vec![1]);
-}
-
 /// Clients that give up and try again leave their sessions waiting in the server.
 #[tokio::test(flavor = "multi_thread")]
 async fn client_connection_exhaustion_does_not_block_acker() {

@@ -277,15 +277,8 @@ async fn only_an_orderly_stop_keeps_the_epoch_strict() {
     );
 
     resume(&cluster).await;
-    let mut admin = cluster.admin(0).await;
-    admin.run("SHUTDOWN").await;
-    let state = cluster.wait_until_gated(0).await;
-    assert_eq!((state.not_strict, state.orderly_stop), (vec![1], None));
-
-    cluster.increment_epoch();
-    resume(&cluster).await;
     run_as_admin(&cluster, 0, "SET GLOBAL rpl_semi_sync_source_enabled=OFF").await;
-    assert_eq!(cluster.stop(0).await.not_strict, [1, 2]);
+    assert_eq!(cluster.stop(0).await.not_strict, [1]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

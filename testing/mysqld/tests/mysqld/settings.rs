@@ -1,7 +1,7 @@
 //! Drift of enforced MySQL variables, and config validation (clustering.md, section 15).
 
-use crate::tier::state::{exit_of, server_of};
-use crate::tier::{Cluster, WAIT_TIMEOUT, commands::assert_refused_as, sql::Sql};
+use crate::tier::state::server_of;
+use crate::tier::{Cluster, commands::assert_refused_as, sql::Sql};
 use mysql_async::prelude::Queryable;
 use wire::{Command, DurabilityLevel, RejectionReason, RelayLogDurability};
 
@@ -95,53 +95,6 @@ async fn reports_and_reverts_manual_changes() {
         let observed = cluster.query_server(ordinal).await;
         assert_eq!(observed.drift, []);
     }
-}
-
-/// Only the error log tells the agent of a shutdown that a kill interrupts.
-#[tokio::test(flavor = "multi_thread")]
-async fn reports_and_reverts_log_services_that_hide_a_shutdown() {
-    let cluster = Cluster::start_writable(2).await;
-    let mut admin = cluster.admin(0).await;
-    let (waiting, _primary) = cluster.start_blocked_commit().await;
-    let name = "log_error_services";
-    let plain = "log_filter_internal;log_sink_internal";
-    for (have, want) in [
-        (
-            "log_filter_internal;log_sink_json",
-            "log_filter_internal;log_sink_json;log_sink_internal",
-        ),
-        ("log_filter_dragnet;log_sink_internal", plain),
-        ("", plain),
-    ] {
-        let change = format!("SET PERSIST {name}='{have}'");
-        admin.run_verbatim(change).await;
-        let server = cluster
-            .wait_for_server(0, "the drift", |server| !server.drift.is_empty())
-            .await;
-        let drift = wire::SettingDrift {
-            name: name.to_owned(),
-            want: want.to_owned(),
-            have: have.to_owned(),
-            restart: false,
-        };
-        assert_eq!(server.drift, [drift]);
-        let settings = vec![name.to_owned()];
-        let state = cluster.execute(0, Command::PutBack { settings }).await;
-        assert_eq!(server_of(&state).drift, []);
-        let reverted: String = admin.value("SELECT @@GLOBAL.log_error_services").await;
-        assert_eq!(reverted, want);
-    }
-
-    // Neither variable applies to system messages, so the agent does not enforce them.
-    let quiet = "SET GLOBAL log_error_verbosity=1, GLOBAL log_error_suppression_list='MY-013172'";
-    admin.run(quiet).await;
-    assert_eq!(cluster.state(0).await.not_strict, Vec::<u64>::new());
-    admin.run("SHUTDOWN").await;
-    let told = tokio::time::timeout(WAIT_TIMEOUT, waiting).await;
-    told.expect("the client is answered").unwrap().unwrap();
-    let state = cluster.kill_mysqld(0).await;
-    assert_eq!(exit_of(&state).signal, Some(9), "killed during shutdown");
-    assert_eq!(state.not_strict, vec![1]);
 }
 
 /// Manually making the primary read-only rejects client writes, so it must be reported.

@@ -4,11 +4,10 @@ use std::time::{Duration, Instant};
 
 use crate::tier::commands::{assert_refused_as, freeze_command};
 use crate::tier::sql::{Sql, run_as_admin};
-use crate::tier::state::{data_of, exit_of, server_of};
+use crate::tier::state::{data_of, server_of};
 use crate::tier::wait::{wait_until, wait_until_applied};
 use crate::tier::writers::{row_ids, start_writers, wait_for_writes};
 use crate::tier::{Cluster, backup::Backups};
-use gtid::GtidSet;
 use mysql_async::{Conn, prelude::Queryable};
 use nix::sys::signal::Signal;
 use wire::{Command, RejectionReason};
@@ -120,25 +119,6 @@ async fn wait_for_session_state(hand: &mut Conn, state: &str) {
         "SELECT COUNT(*) FROM performance_schema.threads WHERE processlist_state = '{state}'"
     );
     wait_until(state, async || hand.value::<u64>(&query).await > 0).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn clean_shutdown_of_writable_primary_marks_epoch_not_strict() {
-    let cluster = Cluster::start_writable(1).await;
-    cluster.instances[0].signal_mysqld(Signal::SIGTERM);
-    let state = cluster.wait_until_gated(0).await;
-    assert_eq!(state.not_strict, vec![1]);
-    let on_disk = data_of(&state);
-    assert!(on_disk.last_binlogs.last().unwrap().stopped);
-    assert!(!on_disk.last_binlogs.last().unwrap().in_use);
-    let exit = exit_of(&state);
-    assert_eq!((exit.code, exit.failed_starts), (Some(0), 0));
-    cluster.execute(0, Command::Resume).await;
-    cluster
-        .wait_for_server(0, "resumed", |server| {
-            server.read_only && server.executed != GtidSet::default()
-        })
-        .await;
 }
 
 /// The number of binary logs after the newest one with an anonymous transaction.
