@@ -91,8 +91,8 @@ fn describe_fault(scenario: Scenario) -> &'static str {
         }
         Scenario::KillMysqld => "Sends SIGKILL to mysqld; the Pod remains.",
         Scenario::StopMysqld => {
-            "Sends SIGTERM directly to mysqld, which may confirm unreplicated commits during \
-             shutdown."
+            "Sends SIGTERM directly to mysqld. The agent switches over, stops mysqld in order and \
+             exits."
         }
         Scenario::FreezeMysqld => "Sends SIGSTOP to mysqld; connections stay open but hang.",
         Scenario::SlowMysqld => {
@@ -151,7 +151,8 @@ fn describe_requirements(scenario: Scenario) -> &'static str {
 fn describe_cleanup(scenario: Scenario) -> &'static str {
     match scenario {
         Scenario::RestartEveryServer | Scenario::DeletePod | Scenario::EvictPod => "Pod recreation",
-        Scenario::KillMysqld | Scenario::StopMysqld => "mysqld restart",
+        Scenario::KillMysqld => "mysqld restart",
+        Scenario::StopMysqld => "Container restart",
         Scenario::FreezeMysqld | Scenario::SlowMysqld => "Timer (SIGCONT)",
         Scenario::FillVolume => "Timer, agent exit or agent start",
         Scenario::SilenceAgent => "Timer or agent restart",

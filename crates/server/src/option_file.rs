@@ -21,9 +21,6 @@ const DATA_OPTIONS: [&str; 6] = [
     "innodb_directories",
     "early_plugin_load",
 ];
-pub const LOG_SERVICES: &str = "log_error_services";
-const PRIORITY_FILTER: &str = "log_filter_internal";
-const TRADITIONAL_SINK: &str = "log_sink_internal";
 /// A clone donor fails with a smaller `max_allowed_packet`.
 const PACKET_BYTES_MIN: u64 = 2 << 20;
 
@@ -105,31 +102,20 @@ impl OptionFile {
         self.get(name).is_some_and(|value| value != "0")
     }
 
-    /// The values that [`Self::effective`] replaces, each with a message for the user.
-    pub fn adjustments(&self) -> Vec<(Setting, String)> {
+    /// Whether [`Self::effective`] raises `max_allowed_packet`.
+    pub fn is_packet_limit_too_low(&self) -> bool {
         let limit = self.get("max_allowed_packet").and_then(parse_size);
-        let packet = limit.filter(|limit| *limit < PACKET_BYTES_MIN).map(|_| {
-            let message = "max_allowed_packet is below 2M, which cloning requires. mysqld uses 2M \
-                           instead. Set it to at least 2M.";
-            let setting = Setting::new("max_allowed_packet", &PACKET_BYTES_MIN.to_string());
-            (setting, message.to_owned())
-        });
-        let services = self.get(LOG_SERVICES).and_then(corrected_log_services);
-        let services = services.map(|list| {
-            let message = format!(
-                "{LOG_SERVICES} could hide a shutdown from the agent, so mysqld uses \"{list}\" \
-                 instead. Set that value, and filter with log_error_suppression_list."
-            );
-            (Setting::new(LOG_SERVICES, &list), message)
-        });
-        packet.into_iter().chain(services).collect()
+        limit.is_some_and(|limit| limit < PACKET_BYTES_MIN)
     }
 
-    /// Adds overridable defaults, and what cloning and the agent require.
+    /// Adds overridable defaults, and what cloning requires.
     #[must_use]
     pub fn effective(&self, defaults: &[Setting]) -> Self {
         let mut settings = [defaults, &self.settings].concat();
-        settings.extend(self.adjustments().into_iter().map(|(setting, _)| setting));
+        if self.is_packet_limit_too_low() {
+            let bytes = PACKET_BYTES_MIN.to_string();
+            settings.push(Setting::new("max_allowed_packet", &bytes));
+        }
         Self { settings }
     }
 
@@ -229,23 +215,6 @@ fn takes_argument(flag: &str) -> bool {
     !matches!(flag, "ansi" | "core_file") && !prefixes.iter().any(|it| flag.starts_with(it))
 }
 
-/// Returns a replacement if this `log_error_services` can hide a shutdown from the agent, which
-/// reads only the traditional format. Only the priority filter always passes system messages.
-pub fn corrected_log_services(list: &str) -> Option<String> {
-    let list = list.to_lowercase();
-    let names = list.split([',', ';', ' ']).map(str::trim);
-    let is_sink = |name: &&str| name.starts_with("log_sink_");
-    let is_harmless = |name: &&str| is_sink(name) || ["", PRIORITY_FILTER].contains(name);
-    let mut reached = names.clone().take_while(is_harmless);
-    if reached.any(|name| name == TRADITIONAL_SINK) {
-        return None;
-    }
-    let mut corrected = vec![PRIORITY_FILTER];
-    corrected.extend(names.filter(|name| is_sink(name) && *name != TRADITIONAL_SINK));
-    corrected.push(TRADITIONAL_SINK);
-    Some(corrected.join(";"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -261,34 +230,6 @@ mod tests {
             "[mysqld]\nlocal-infile = \"ON\"\nsql_mode = \"\"\nslow_query_log = \"0\"\n\
              loose_clone_buffer_size = \"4M\"\nloose_validate_password.policy = \"LOW\"\n"
         );
-    }
-
-    #[test]
-    fn the_traditional_error_log_stays_on() {
-        for (list, expected) in [
-            (
-                "log_filter_internal, log_sink_json,",
-                "log_filter_internal;log_sink_json;log_sink_internal",
-            ),
-            (
-                "log_sink_internal,log_sink_json",
-                "log_sink_internal,log_sink_json",
-            ),
-            (
-                "log_filter_dragnet; log_sink_internal",
-                "log_filter_internal;log_sink_internal",
-            ),
-            (
-                "log_sink_internal; log_filter_dragnet; log_sink_json",
-                "log_sink_internal; log_filter_dragnet; log_sink_json",
-            ),
-        ] {
-            let file = OptionFile::parse(&format!("log-error-services = {list}"));
-            assert_eq!(file.effective(&[]).get(LOG_SERVICES), Some(expected));
-            let adjustments = file.adjustments();
-            let is_reported = adjustments.iter().any(|(_, it)| it.contains(expected));
-            assert_eq!(is_reported, list != expected, "{adjustments:?}");
-        }
     }
 
     #[test]

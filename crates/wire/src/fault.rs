@@ -46,8 +46,7 @@ pub struct FaultInjection<F = AgentFault> {
 pub enum AgentFault {
     /// SIGKILL to mysqld.
     Kill,
-    /// SIGTERM to mysqld, simulating an external shutdown. Commits that are waiting for
-    /// acknowledgements may return success.
+    /// SIGTERM to mysqld, as when its node shuts down. The agent then stops the instance.
     Stop,
     /// SIGSTOP to mysqld, SIGCONT later.
     Freeze {

@@ -55,7 +55,7 @@ pub struct AgentState {
     pub volume: VolumeState,
     /// The mysqld process.
     pub mysqld: MysqldState,
-    /// SIGTERM was received: the Pod is being deleted.
+    /// The agent or mysqld was told to stop, as when the Pod is deleted or its node shuts down.
     #[serde(default)]
     pub terminating: bool,
     /// The primary's mysqld was killed or has crashed, and no shutdown had begun. `mysqld` has its

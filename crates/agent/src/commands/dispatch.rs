@@ -359,7 +359,7 @@ fn check_start_preconditions(
         return Err(CommandError::job_in_progress(&job));
     }
     if state.terminating {
-        return Err(CommandError::wrong_state("the Pod is being deleted"));
+        return Err(CommandError::wrong_state("the instance is shutting down"));
     }
     match require_data(state.volume)?.rollback {
         None => Ok(()),

@@ -47,7 +47,7 @@ async fn initialize_datadir(agent: &Agent) -> Result<(), CommandError> {
     if fs::exists(&restored).map_err(failed_to("look for restored data"))? {
         let mut preinitialized = agent.preinitialized.lock().await;
         *preinitialized = false;
-        install_datadir(&agent.options, &restored)?;
+        install_datadir(agent, &restored)?;
         return durable::remove_directory(&agent.options.preinitialized_dir())
             .map_err(failed_to("remove the unused empty data directory"));
     }
@@ -66,5 +66,5 @@ async fn initialize_datadir(agent: &Agent) -> Result<(), CommandError> {
     let mut preinitialized = agent.preinitialized.lock().await;
     *preinitialized = false;
     let directory = agent.options.preinitialized_dir();
-    install_datadir(&agent.options, &directory)
+    install_datadir(agent, &directory)
 }

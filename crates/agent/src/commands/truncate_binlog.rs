@@ -45,7 +45,7 @@ pub(crate) async fn truncate_and_start(
         return Err(CommandError::job_in_progress(&job));
     }
     if state.terminating {
-        return Err(CommandError::wrong_state("the Pod is being deleted"));
+        return Err(CommandError::wrong_state("the instance is shutting down"));
     }
     let worker = Arc::clone(agent);
     let kept = kept.clone();

@@ -1,12 +1,11 @@
 //! `PutBack`: reverts forced variables to their required values. Other variables are refused.
 
-use server::option_file::LOG_SERVICES;
 use wire::CommandOutcome;
 
 use crate::error::CommandError;
-use crate::mysqld::settings::{is_dynamic, set_global};
+use crate::mysqld::settings::is_dynamic;
 use crate::operations::CommandSession;
-use crate::operations::drift::{LOG_SETTING, Setting, desired_variables, find_drift};
+use crate::operations::drift::{Setting, desired_variables, find_drift};
 use crate::operations::replication::stop_applier;
 use crate::util::lock;
 
@@ -63,12 +62,6 @@ async fn set_variable(
     match name {
         "binlog_format" | "replica_preserve_commit_order" => {
             set_with_applier_stopped(context, name, value).await
-        }
-        LOG_SERVICES => {
-            for drift in find_drift(&mut context.session, &[LOG_SETTING]).await? {
-                set_global(&mut context.session, name, Some(&drift.want)).await?;
-            }
-            Ok(())
         }
         "init_replica" => Ok(context.execute("SET GLOBAL init_replica=''").await?),
         _ => Ok(context

@@ -82,11 +82,12 @@ impl ProcessManager {
         &self,
         socket: &Path,
         command: &mut Command,
+        stdin: Stdio,
     ) -> io::Result<ChildProcess> {
         let mut lock = socket.as_os_str().to_owned();
         lock.push(".lock");
         durable::remove_file(Path::new(&lock))?;
-        self.spawn(command)
+        self.spawn_logged(command.stdin(stdin).stdout(Stdio::null()))
     }
 
     /// Spawns a process and forwards its standard error as a MySQL error log.
@@ -99,8 +100,12 @@ impl ProcessManager {
         command: &mut Command,
         stdout: Stdio,
     ) -> io::Result<ChildProcess> {
+        self.spawn_logged(command.stdin(Stdio::null()).stdout(stdout))
+    }
+
+    fn spawn_logged(&self, command: &mut Command) -> io::Result<ChildProcess> {
         let (log, stderr) = ErrorLog::spawn_reader()?;
-        command.stdin(Stdio::null()).stdout(stdout).stderr(stderr);
+        command.stderr(stderr);
         let (sender, exit_status) = watch::channel(None);
         // Hold the lock until the PID is registered, so that the reaper cannot miss it.
         let mut waiters = lock(&self.waiters);
@@ -160,12 +165,11 @@ impl ChildProcess {
 
     /// Whether a kill or a crash has ended the child before any shutdown began. Its other threads
     /// are then ending too, but it cannot be reaped until the kernel has freed its memory.
-    pub(crate) async fn is_dying(&self) -> bool {
+    pub(crate) fn is_dying(&self) -> bool {
         let pid = self.pid;
         let stat = fs::read_to_string(format!("/proc/{pid}/task/{pid}/stat"));
         stat.is_ok_and(|stat| has_main_thread_failed(&stat, Pid::this()))
-            && !self.has_received_sigterm.load(Ordering::Relaxed)
-            && self.log.rules_out_shutdown().await
+            && !self.has_received_sigterm()
     }
 
     /// Returns once the child is dead and reaped.
@@ -200,6 +204,11 @@ impl ChildProcess {
         self.is_shutdown_requested.store(true, Ordering::Relaxed);
         self.has_received_sigterm.store(true, Ordering::Relaxed);
         self.signal(Signal::SIGTERM);
+    }
+
+    /// Whether the agent has requested a clean shutdown.
+    pub(crate) fn has_received_sigterm(&self) -> bool {
+        self.has_received_sigterm.load(Ordering::Relaxed)
     }
 
     pub(crate) fn is_shutdown_requested(&self) -> bool {

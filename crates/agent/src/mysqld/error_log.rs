@@ -2,10 +2,7 @@
 
 use std::{
     io::{self, BufRead, BufReader, PipeWriter, Write},
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Mutex},
     thread,
     time::Duration,
 };
@@ -20,11 +17,6 @@ use crate::sql::accounts::generate_password;
 use crate::util::lock;
 
 const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(500);
-
-/// Logged on SHUTDOWN and SIGTERM. From then on, waiting commits may succeed without an
-/// acknowledgement, even if the shutdown does not complete (fact 5).
-const SHUTDOWN_CODE: &str = "MY-013172";
-const READY_CODE: &str = "MY-010931";
 
 macro_rules! forward_line {
     ($level:ident, $line:ident) => {
@@ -51,10 +43,7 @@ pub(crate) struct ErrorLog {
 #[derive(Debug)]
 struct Contents {
     errors: Mutex<Errors>,
-    shutdown: watch::Sender<bool>,
     events: Notify,
-    /// mysqld logs here in the traditional format, which `log_error_services` can turn off.
-    is_readable: AtomicBool,
     /// A line that no client can make mysqld log, because it is random.
     marker: String,
     markers_read: watch::Sender<u64>,
@@ -67,9 +56,7 @@ impl ErrorLog {
         let (reader, writer) = io::pipe()?;
         let contents = Arc::new(Contents {
             errors: Mutex::default(),
-            shutdown: watch::Sender::new(false),
             events: Notify::new(),
-            is_readable: AtomicBool::default(),
             marker: generate_password(),
             markers_read: watch::Sender::new(0),
         });
@@ -113,25 +100,8 @@ impl ErrorLog {
         lock(&self.contents.errors).summary()
     }
 
-    /// Whether the log of an ended process proves that it began no shutdown.
-    pub(crate) async fn rules_out_shutdown(&self) -> bool {
-        self.catch_up().await
-            && self.contents.is_readable.load(Ordering::Relaxed)
-            && !self.shutdown_has_begun()
-    }
-
     pub(crate) fn has_error_line(&self) -> bool {
         lock(&self.contents.errors).has_error_line()
-    }
-
-    pub(crate) fn shutdown_has_begun(&self) -> bool {
-        *self.contents.shutdown.borrow()
-    }
-
-    pub(crate) async fn wait_for_shutdown_start(&self) {
-        let mut started = self.contents.shutdown.subscribe();
-        // Cannot fail, because `self` owns the sender.
-        let _begun = started.wait_for(|started| *started).await;
     }
 
     /// Returns once an error or a replication message was logged since the previous call. Supports
@@ -154,12 +124,6 @@ impl Contents {
             }
             return;
         };
-        if line.code == READY_CODE {
-            self.is_readable.store(true, Ordering::Relaxed);
-        }
-        if line.code == SHUTDOWN_CODE {
-            self.shutdown.send_replace(true);
-        }
         if line.severity == "ERROR" || line.subsystem == "Repl" {
             self.events.notify_one();
         }
@@ -168,23 +132,5 @@ impl Contents {
             "Warning" => forward_line!(warn, line),
             _ => forward_line!(info, line),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn only_a_readable_log_rules_out_a_shutdown_even_while_the_pipe_is_open() {
-        let (log, mut stderr) = ErrorLog::spawn_reader().unwrap();
-        assert!(!log.rules_out_shutdown().await);
-        let line =
-            "2026-01-01T00:00:00.000000Z 0 [System] [MY-010931] [Server] ready for connections";
-        writeln!(stderr, "{line}").unwrap();
-        assert!(log.rules_out_shutdown().await);
-        let line = "2026-01-01T00:00:00.000000Z 0 [System] [MY-013172] [Server] Received SHUTDOWN";
-        stderr.write_all(line.as_bytes()).unwrap();
-        assert!(!log.rules_out_shutdown().await);
     }
 }

@@ -9,5 +9,6 @@ pub(crate) mod error_log;
 pub(crate) mod init_file;
 pub(crate) mod my_cnf;
 pub(crate) mod settings;
+pub(crate) mod shutdown_guard;
 pub(crate) mod slow_log;
 pub(crate) mod temporary;

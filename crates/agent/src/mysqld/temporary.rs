@@ -1,7 +1,7 @@
 //! A temporary server without networking, which runs on the pre-initialized directory. It receives
 //! a clone or a dump.
 
-use std::time::Duration;
+use std::{process::Stdio, time::Duration};
 
 use tokio::time::sleep;
 
@@ -44,7 +44,7 @@ impl TemporaryServer {
         .map_err(failed_to("write the init file"))?;
         let mut command = settings::recipient_command(options, &login.socket, &file);
         let child = children
-            .spawn_server(&login.socket, command.args(arguments))
+            .spawn_server(&login.socket, command.args(arguments), Stdio::null())
             .map_err(failed_to("start a temporary server"))?;
         Ok(Self { child, login })
     }

@@ -77,7 +77,7 @@ pub(crate) async fn clone_and_install(agent: &Agent, donor: &Donor) -> Result<()
         record.filtered = None;
         record.binlog_filter = None;
     })?;
-    install_datadir(&agent.options, &incoming)?;
+    install_datadir(agent, &incoming)?;
     durable::remove_directory(&agent.options.preinitialized_dir())
         .map_err(failed_to("remove the clone recipient's data directory"))
 }

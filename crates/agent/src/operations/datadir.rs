@@ -5,16 +5,14 @@ use std::fs;
 
 use crate::error::{CommandError, failed_to};
 use crate::mysqld::{my_cnf, settings};
-use crate::options::Options;
 use crate::state::Agent;
 use crate::volume::durable;
 use crate::volume::on_disk::write_new_server_uuid;
 
 /// Assigns a new server UUID to a complete directory and makes it the data directory.
-pub(crate) fn install_datadir(
-    options: &Options,
-    from: &std::path::Path,
-) -> Result<(), CommandError> {
+pub(crate) fn install_datadir(agent: &Agent, from: &std::path::Path) -> Result<(), CommandError> {
+    let options = &agent.options;
+    agent.mysqld_slot.forget_failed_starts();
     write_new_server_uuid(from).map_err(failed_to("write auto.cnf"))?;
     fs::write(from.join(my_cnf::DATA_OPTIONS_FILE), "")
         .map_err(failed_to("record the default file locations"))?;

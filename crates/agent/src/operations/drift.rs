@@ -1,6 +1,5 @@
 //! Compares the variables that the agent forces with their required values.
 
-use server::option_file::{LOG_SERVICES, corrected_log_services};
 use session::Columns;
 use wire::{DurabilityLevel, SettingDrift};
 
@@ -14,14 +13,10 @@ pub(crate) type Setting = (&'static str, String);
 /// Variables that block writes. `read_only` is last because it outlasts `super_read_only`.
 const READ_ONLY_VARIABLES: [&str; 2] = ["super_read_only", "read_only"];
 
-/// Has no fixed value. [`find_drift`] derives the required one from the current one.
-pub(crate) const LOG_SETTING: Setting = (LOG_SERVICES, String::new());
-
 /// The variable values required now. A writable primary must also stay writable, because the
 /// operator would not treat a manual `read_only` as a failure.
 pub(crate) fn desired_variables(running: &RunningMysqld, level: DurabilityLevel) -> Vec<Setting> {
     let mut desired = forced_variables(level);
-    desired.push(LOG_SETTING);
     if lock(&running.state).is_writable_primary() {
         desired.extend(READ_ONLY_VARIABLES.map(|name| (name, "0".to_owned())));
     }
@@ -45,13 +40,9 @@ pub(crate) async fn find_drift(
         let have = row
             .optional_text(*name)
             .unwrap_or_else(|| "NULL".to_owned());
-        let want = match *name {
-            LOG_SERVICES => corrected_log_services(&have)?,
-            _ => want.clone(),
-        };
-        (want != have).then(|| SettingDrift {
+        (*want != have).then(|| SettingDrift {
             name: (*name).to_owned(),
-            want,
+            want: want.clone(),
             have,
             restart: !is_dynamic(name),
         })

@@ -66,7 +66,7 @@ pub(crate) enum RunError {
     Tls(#[from] TlsError),
 }
 
-/// Runs the agent until SIGTERM or SIGINT has been handled.
+/// Runs the agent until it has handled SIGTERM, SIGINT or a stop signal for mysqld.
 pub(crate) async fn run(options: Options, level: logs::LogLevelHandle) -> Result<(), RunError> {
     let io = |operation| move |source| RunError::Io { operation, source };
     fs::create_dir_all(&options.run_dir).map_err(io("create the run directory"))?;
@@ -109,6 +109,7 @@ pub(crate) async fn run(options: Options, level: logs::LogLevelHandle) -> Result
         Err(error) = &mut serving => return Err(error),
         _ = terminations.recv() => {}
         _ = interrupts.recv() => {}
+        () = agent.stop_request.notified() => {}
     }
     // Keep serving commands so that the operator can perform a switchover.
     tokio::select! {

@@ -70,6 +70,8 @@ pub(crate) struct Agent {
     pub(crate) application_settings: Mutex<Option<wire::application::Settings>>,
     /// The instance from which this one was last told to replicate.
     pub(crate) source: tokio::sync::watch::Sender<Option<wire::MysqlEndpoint>>,
+    /// mysqld was told to shut down, which the agent treats like its own SIGTERM.
+    pub(crate) stop_request: tokio::sync::Notify,
     subjects: SubjectPattern,
     started: Instant,
 }
@@ -115,6 +117,7 @@ impl Agent {
             comparison_settings: Mutex::default(),
             application_settings: Mutex::default(),
             source: tokio::sync::watch::Sender::new(None),
+            stop_request: tokio::sync::Notify::new(),
             subjects,
             started: Instant::now(),
         }

@@ -57,6 +57,16 @@ impl MysqldSlot {
         *lock(&self.running) = running;
     }
 
+    /// Forgets how the last mysqld ended, which says nothing about a new data directory.
+    pub(crate) fn forget_failed_starts(&self) {
+        self.failed_starts.store(0, Ordering::Relaxed);
+        self.published.publish(|state| {
+            if let MysqldState::Gated { last_exit } = &mut state.mysqld {
+                *last_exit = None;
+            }
+        });
+    }
+
     /// Polls at the highest rate, because writes are blocked until this replica has caught up.
     pub(crate) fn expedite(&self) {
         self.published.expedite();

@@ -13,6 +13,7 @@ use wire::{ServerState, source::SourceLink};
 
 use crate::mysqld::child::ChildProcess;
 use crate::mysqld::credentials::Credentials;
+use crate::mysqld::shutdown_guard::ShutdownGuard;
 use crate::sql::connection_reserve::ConnectionReserve;
 use crate::sql::observe::{ServerObservation, SourceHeartbeat};
 use crate::sql::session::{Login, Session};
@@ -26,6 +27,7 @@ use crate::volume::live_binlog::LiveBinlog;
 #[derive(Debug)]
 pub(crate) struct RunningMysqld {
     pub(crate) child: ChildProcess,
+    pub(crate) guard: ShutdownGuard,
     pub(crate) login: Login,
     /// The peers whose accounts the init file unlocked.
     pub(crate) initial_peers: Vec<String>,
@@ -54,10 +56,16 @@ pub(crate) struct RunningMysqld {
 
 impl RunningMysqld {
     /// Takes the peers listed in the init file. Their accounts are verified after startup.
-    pub(crate) fn new(child: ChildProcess, login: Login, initial_peers: Vec<String>) -> Self {
+    pub(crate) fn new(
+        child: ChildProcess,
+        guard: ShutdownGuard,
+        login: Login,
+        initial_peers: Vec<String>,
+    ) -> Self {
         let last_applied_peers = initial_peers.clone();
         Self {
             child,
+            guard,
             initial_peers,
             command_session: tokio::sync::Mutex::new(Session::lazy(login.clone())),
             events_session: tokio::sync::Mutex::new(Session::lazy(login.clone())),

@@ -4,13 +4,13 @@
 use std::time::{Duration, Instant};
 
 use mysql_async::prelude::Queryable;
-use nix::sys::signal::Signal;
 use testbed::image::MysqlImage::V9_7;
 use wire::{Command, CommandOutcome, VolumeState};
 
 use super::{run_on, steps::clone};
 use crate::Outcome;
-use crate::tier::{Cluster, failed_primary::FailedPrimary};
+use crate::tier::Cluster;
+use crate::tier::failed_primary::{Ending, FailedPrimary};
 
 const BLOCKED_COMMITS: u64 = 120;
 /// A clone and its fsyncs, on a slow disk.
@@ -32,7 +32,7 @@ pub(crate) fn start(options: &Options) -> Outcome {
 async fn measure(megabytes: u64) {
     let cluster = cluster_with_data(megabytes).await;
     let bytes = data_directory_bytes(&cluster);
-    let stuck = FailedPrimary::from_cluster(cluster, BLOCKED_COMMITS, Signal::SIGKILL).await;
+    let stuck = FailedPrimary::from_cluster(cluster, BLOCKED_COMMITS, Ending::Kill).await;
     let cluster = &stuck.cluster;
 
     let begun = Instant::now();

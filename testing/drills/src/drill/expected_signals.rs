@@ -185,7 +185,7 @@ const ALL: &[(u16, &str, ExpectedSignals)] = &[
     (10, "PrimaryNodePowerLoss", FAILS_OVER),
     (11, "PrimaryDiskLost", FAILS_OVER),
     (12, "PrimaryRestartWithUnacked", CANNOT_FAIL_OVER),
-    (14, "ShutdownWhileWaiting", RESUMES),
+    (14, "ShutdownWhileWaiting", FAILOVER_OR_RESUME),
     (15, "PrimaryDiskFull", DISK_FULL),
     (16, "PrimarySlowFsync", DISK_SLOW),
     (17, "PrimaryDiskFails", FAILOVER_OR_SWITCHOVER),

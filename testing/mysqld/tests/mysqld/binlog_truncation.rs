@@ -10,10 +10,15 @@ use std::{
 
 use crate::tier::commands::assert_refused_as;
 use crate::tier::state::data_of;
-use crate::tier::{Cluster, failed_primary::FailedPrimary, sql::Sql, uuid_of, writers::row_ids};
+use crate::tier::{
+    Cluster,
+    failed_primary::{Ending, FailedPrimary},
+    sql::Sql,
+    uuid_of,
+    writers::row_ids,
+};
 use gtid::GtidSet;
 use mysql_async::Conn;
-use nix::sys::signal::Signal;
 use wire::{
     AgentState, Command, CommandOutcome, CommandResponse, MysqldState, RejectionReason,
     RollbackArchiveListing, RollbackArchiveReason, RollbackMarker, RollbackMethod, VolumeState,
@@ -215,8 +220,8 @@ async fn rejects_truncation_after_recovery_or_clean_shutdown() {
     assert_eq!(reply.state.archives, []);
     assert!(data_of(&reply.state).binlog.contains(&stuck.unacknowledged));
 
-    // A clean shutdown confirms waiting commits without an acknowledgement (fact 5).
-    let stuck = FailedPrimary::terminated_by(3, Signal::SIGTERM).await;
+    // After a clean shutdown, InnoDB has committed the transactions.
+    let stuck = FailedPrimary::ended_by(3, Ending::Shutdown).await;
     let reply = stuck.truncate_binlog().await;
     assert_refusal(&reply, "in-use flag");
     assert!(data_of(&reply.state).last_binlogs.last().unwrap().stopped);

@@ -41,6 +41,7 @@ mod replica;
 mod rolled_back;
 mod row_mismatch;
 mod settings;
+mod shutdown_guard;
 mod standby;
 mod startup;
 mod steady_mode;

@@ -125,7 +125,7 @@ async fn inject(
         return Err(CommandError::refused(RejectionReason::NotMe, message));
     };
     if injector.agent.published.get().terminating {
-        return Err(CommandError::wrong_state("the Pod is being deleted"));
+        return Err(CommandError::wrong_state("the instance is shutting down"));
     }
     let seconds = fault.seconds();
     if seconds > FAULT_SECONDS_MAX {

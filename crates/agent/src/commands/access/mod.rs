@@ -63,7 +63,7 @@ pub(crate) async fn enable_writes(
         )));
     }
     if state.terminating {
-        return Err(CommandError::wrong_state("the Pod is being deleted"));
+        return Err(CommandError::wrong_state("the instance is shutting down"));
     }
     if context.running.child.is_shutdown_requested() {
         return Err(CommandError::wrong_state("mysqld is shutting down"));

@@ -189,7 +189,7 @@ fn resume_blocker(options: &Options, record: &AgentRecord, state: &AgentState) -
         ));
     }
     if state.terminating {
-        return Some("its Pod is being deleted".to_owned());
+        return Some("it is shutting down".to_owned());
     }
     if let Some(job) = &state.job {
         return Some(format!("a {} job is in progress: {}", job.kind, job.stage));

@@ -143,6 +143,9 @@ async fn request_clean_shutdown(
         if server.semi_sync.waiting > 0 {
             return Err(commits_are_waiting());
         }
+        if !server.read_only || !server.offline {
+            return Err(CommandError::wrong_state("mysqld still accepts writes"));
+        }
         record_orderly_stop(&context, server);
     } else if let Err(error) = stop_replication(&mut context).await {
         tracing::warn!(%error, "failed to stop replication; the shutdown may be slow");
@@ -162,12 +165,8 @@ async fn take_offline(context: &mut CommandSession<'_>) -> Result<ServerState, S
 }
 
 /// Persists the proof that this shutdown confirms no commit. Without it, the supervisor marks the
-/// epoch as not strict, as for any other shutdown.
+/// epoch as not strict.
 fn record_orderly_stop(context: &CommandSession<'_>, server: ServerState) {
-    // A shutdown by someone else may be the reason why no commit is waiting.
-    if !server.read_only || !server.offline || context.running.child.log.shutdown_has_begun() {
-        return;
-    }
     let record_store = &context.agent.record_store;
     if let Err(error) = record_store.update(|record| record.orderly_stop = Some(server.executed)) {
         tracing::warn!(%error, "failed to record the orderly stop; a failover may be blocked");

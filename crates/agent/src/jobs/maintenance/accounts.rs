@@ -106,7 +106,7 @@ pub(super) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
                 failures = 0;
                 agent.notices.set_warning(WARNING, None);
             }
-            Err(_) if running.child.log.shutdown_has_begun() => {}
+            Err(_) if running.child.is_shutdown_requested() => {}
             Err(error) if failures < CHECKS_BEFORE_WARNING => {
                 failures += 1;
                 tracing::debug!(%error, "failed to verify the system accounts; retrying");

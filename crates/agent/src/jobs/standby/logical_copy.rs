@@ -58,7 +58,7 @@ pub(super) async fn copy(
     if exit_status.code != Some(0) {
         return Err(server.failure().await);
     }
-    install_datadir(&agent.options, &agent.options.preinitialized_dir())?;
+    install_datadir(agent, &agent.options.preinitialized_dir())?;
     omissions.publish(&agent.notices);
     Ok(())
 }

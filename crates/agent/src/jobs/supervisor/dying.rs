@@ -20,7 +20,7 @@ pub(super) async fn watch(published: &PublishedState, running: &RunningMysqld) {
     let mut changed_at = Instant::now();
     loop {
         let is_primary = lock(&running.state).serving.is_some();
-        if is_primary && running.child.is_dying().await {
+        if is_primary && running.child.is_dying() {
             published.publish(|state| state.dying = true);
             return std::future::pending().await;
         }

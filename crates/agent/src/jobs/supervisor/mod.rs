@@ -12,7 +12,6 @@ use std::{
     time::Duration,
 };
 
-use gtid::GtidSet;
 use nix::sys::signal::Signal;
 use session::Columns;
 use tokio::time::sleep;
@@ -24,6 +23,7 @@ use crate::jobs::poller::{self, Poller};
 use crate::jobs::semisync::external_replicas;
 use crate::jobs::{maintenance, standby};
 use crate::mysqld::child::ChildExitStatus;
+use crate::mysqld::shutdown_guard::{self, ShutdownGuard};
 use crate::mysqld::{init_file, my_cnf, settings};
 use crate::operations::{binlog_filter, loss_detection};
 use crate::options::{ADMIN_PASSWORD_FILE, READER_PASSWORD_FILE};
@@ -79,12 +79,14 @@ pub(crate) fn start_mysqld(
     // The scheduler would run overdue events before `super_read_only` takes effect (fact 44).
     let suspends_scheduler = config.enables_scheduler();
     command.args(suspends_scheduler.then_some("--event-scheduler=OFF"));
+    let (guard, stdin) = ShutdownGuard::install(&agent.options.run_dir, &mut command)
+        .map_err(failed_to("install the shutdown guard"))?;
     let child = agent
         .children
-        .spawn_server(&login.socket, &mut command)
+        .spawn_server(&login.socket, &mut command, stdin)
         .map_err(failed_to("start mysqld"))?;
     tracing::info!(pid = child.pid(), version, "mysqld started");
-    let running = Arc::new(RunningMysqld::new(child, login, record.peers));
+    let running = Arc::new(RunningMysqld::new(child, guard, login, record.peers));
     lock(&running.state).is_scheduler_suspended = suspends_scheduler;
     *lock(&running.binlog) = LiveBinlog::from_volume(&agent.published.get().volume)
         .with_checkpoint(&agent.options.datadir, &agent.options.agent_dir);
@@ -110,38 +112,20 @@ async fn supervise(
         () = out_of_memory::expire_warning(&agent.notices) => running.child.wait().await,
         () = maintenance::run(&agent, &running) => running.child.wait().await,
         () = dying::watch(&agent.published, &running) => running.child.wait().await,
-        () = watch_for_shutdown(&agent.record_store, &running) => running.child.wait().await,
+        () = running.guard.answer(&running.child, &agent.stop_request) => running.child.wait().await,
     };
     let oom_kill = oom_kills.report_kill(&agent.options, &agent.notices, exit_status);
     handle_exit(&agent, &running, &config, exit_status, oom_kill).await;
 }
 
-/// Marks the epoch as not strict as soon as a shutdown begins, unless it is an orderly stop. An
-/// interrupted shutdown leaves no Stop event, but may already have confirmed waiting commits.
-async fn watch_for_shutdown(record_store: &RecordStore, running: &RunningMysqld) {
-    running.child.log.wait_for_shutdown_start().await;
-    record_shutdown(record_store, running);
-}
-
-fn record_shutdown(record_store: &RecordStore, running: &RunningMysqld) {
-    let serving = lock(&running.state).serving;
-    if let Some(serving) = serving
-        && orderly_stop(record_store).is_none()
-    {
-        record_store.record_ack_violation(serving);
-    }
-}
-
-/// Once mysqld has started, this is its own proof, because startup removes an earlier one.
-fn orderly_stop(record_store: &RecordStore) -> Option<GtidSet> {
-    record_store.get()?.orderly_stop
-}
-
-/// Whether the binlog grew after the proof, as a privileged session can still cause (fact 30).
-fn is_orderly_stop_refuted(agent: &Agent) -> bool {
-    orderly_stop(&agent.record_store).is_some_and(|proof| {
+/// Whether the agent's proof of an orderly stop covers the whole binlog, which a privileged session
+/// can still extend (fact 30). Once mysqld has started, the proof is its own, because startup
+/// removes an earlier one.
+fn was_stopped_in_order(agent: &Agent) -> bool {
+    let proof = agent.record_store.get().and_then(|it| it.orderly_stop);
+    proof.is_some_and(|proof| {
         let volume = agent.published.get().volume;
-        !matches!(volume, VolumeState::Data { on_disk } if proof.contains(&on_disk.binlog))
+        matches!(volume, VolumeState::Data { on_disk } if proof.contains(&on_disk.binlog))
     })
 }
 
@@ -157,28 +141,27 @@ async fn handle_exit(
         let runtime = lock(&running.state);
         (runtime.startup_complete, runtime.serving)
     };
+    // A start that a signal ended says nothing about the configuration or the data.
+    let was_signaled = [Signal::SIGKILL, Signal::SIGTERM]
+        .iter()
+        .any(|it| signal == Some(*it as i32));
+    let is_unguarded = running.guard.has_failed_test(exit_status);
+    let was_stopped = !is_unguarded
+        && (running.child.is_shutdown_requested() || (was_signaled && oom_kill.is_none()));
     let failures = &agent.mysqld_slot.failed_starts;
     let failed_starts = if startup_complete {
         0
-    } else if running.child.is_shutdown_requested() {
+    } else if was_stopped {
         failures.load(Ordering::Relaxed)
     } else {
         failures.fetch_add(1, Ordering::Relaxed) + 1
     };
-    // This reads the log to its end, which the check for a shutdown relies on.
-    let logged_cause = running.child.log.exit_cause().await;
-    // Even an interrupted shutdown confirms waiting commits (fact 5).
-    let shut_down = code == Some(0) || running.child.log.shutdown_has_begun();
-    if shut_down {
-        record_shutdown(&agent.record_store, running);
-    }
-    // A shutdown or a fence during startup says nothing about the configuration.
-    let was_signaled = [Signal::SIGKILL, Signal::SIGTERM]
-        .iter()
-        .any(|it| signal == Some(*it as i32));
-    let was_stopped = running.child.is_shutdown_requested() || (was_signaled && oom_kill.is_none());
-    let message = oom_kill.or(logged_cause);
-    if !startup_complete && !was_stopped {
+    let message = if is_unguarded {
+        Some(shutdown_guard::TEST_FAILED.to_owned())
+    } else {
+        oom_kill.or(running.child.log.exit_cause().await)
+    };
+    if !startup_complete && !was_stopped && !is_unguarded {
         let cause = message.clone().unwrap_or_else(|| exit_status.to_string());
         if let Err(error) = config.selected.record_failure(&agent.options, cause) {
             tracing::warn!(%error, "failed to record that mysqld did not start with this my.cnf");
@@ -205,7 +188,9 @@ async fn handle_exit(
     {
         tracing::error!(%error, "failed to scan the volume after mysqld exited");
     }
-    if let Some(serving) = serving.filter(|_| shut_down && is_orderly_stop_refuted(agent)) {
+    // Even an interrupted shutdown confirms waiting commits (fact 5).
+    let shut_down = code == Some(0) || running.child.has_received_sigterm();
+    if let Some(serving) = serving.filter(|_| shut_down && !was_stopped_in_order(agent)) {
         agent.record_store.record_ack_violation(serving);
     }
     agent.mysqld_slot.set_running(None);
@@ -225,6 +210,10 @@ async fn poll_with_reconnect(
 ) {
     loop {
         let session = connect_with_retry(running).await;
+        if !running.guard.prove(&running.child).await {
+            running.child.kill().await;
+            return;
+        }
         if let Err(error) = complete_startup(agent, running, config).await {
             tracing::warn!(%error, "mysqld startup checks failed; retrying");
             sleep(CONNECT_RETRY_INTERVAL).await;

@@ -205,9 +205,11 @@ impl ServerConfig {
                 rejected.join(", ")
             )
         });
-        let adjusted = mounted.adjustments().into_iter();
-        let adjusted: Vec<String> = adjusted.map(|(_, message)| message).collect();
-        let adjusted = (!adjusted.is_empty()).then(|| adjusted.join(" "));
+        let adjusted = mounted.is_packet_limit_too_low().then(|| {
+            "max_allowed_packet is below 2M, which cloning requires. mysqld uses 2M instead. \
+             Set it to at least 2M."
+                .to_owned()
+        });
         let changes = self.started_with.static_changes(mounted).join(", ");
         let (pending, rolled_back) = match &self.selected.replaces {
             _ if changes.is_empty() => (None, None),

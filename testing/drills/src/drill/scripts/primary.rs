@@ -122,8 +122,8 @@ pub(crate) fn restart_with_waiters(drill: &mut DrillContext<'_>) -> ScriptResult
         .map(drop)
 }
 
-/// A clean shutdown returns success to commits that still await acknowledgement (fact 5), so no
-/// replica may be promoted.
+/// A clean shutdown would return success to commits that still await acknowledgement (fact 5), so
+/// the signal must end in a kill. The check of the acknowledged rows shows that.
 pub(crate) fn shutdown_with_waiters(drill: &mut DrillContext<'_>) -> ScriptResult {
     let primary = drill.primary()?;
     for replica in drill.replicas()? {
@@ -133,21 +133,8 @@ pub(crate) fn shutdown_with_waiters(drill: &mut DrillContext<'_>) -> ScriptResul
     let processes = drill.processes(&primary)?;
     processes.signal_mysqld(Signal::SIGTERM)?;
     drill.wait_for_mysqld_exit(&processes)?;
-    // Only it can go on, and its epoch stays.
     drill.undo_faults()?;
-    drill.wait_for_writes()?;
-    // The status follows the writes.
-    let snapshot = drill.wait_for_status("the primary to be reported", |snapshot| {
-        snapshot.primary().is_some()
-    })?;
-    let now = snapshot.primary().unwrap_or_default();
-    if primary == now {
-        Ok(())
-    } else {
-        Err(DrillError::Assertion(format!(
-            "{now} became primary although the shutdown of {primary} may have answered OK to waiting clients"
-        )))
-    }
+    drill.wait_for_writes()
 }
 
 pub(crate) fn disk_full(drill: &mut DrillContext<'_>) -> ScriptResult {

@@ -5,7 +5,6 @@ mod disk_fill;
 use std::{fs, path::PathBuf, sync::Arc, time::Instant};
 
 use crate::tier::commands::{assert_refused, freeze_command};
-use crate::tier::state::exit_of;
 use crate::tier::{CLUSTER_UID, Cluster, WAIT_TIMEOUT, instance::Instance, sql::Sql, wait::retry};
 use mysql_async::prelude::Queryable;
 use rustls::ClientConfig;
@@ -222,21 +221,18 @@ async fn assert_keeps_running(cluster: &Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stop_fault_shuts_down_mysqld_cleanly() {
-    let (cluster, client, server) = game_day_cluster_of(2).await;
+async fn stop_fault_stops_the_instance_in_order() {
+    let (mut cluster, client, server) = game_day_cluster_of(2).await;
     assert!(cluster.state(0).await.not_strict.is_empty());
     let stop = injection_request("run/stop/shop-0", &server, AgentFault::Stop);
     let reply = send(&cluster, &client, &stop).await;
     assert_eq!(reply.outcome, CommandOutcome::Done);
-    let state = cluster.wait_until_gated(0).await;
-    assert_eq!(exit_of(&state).code, Some(0));
-    assert!(
-        !state.not_strict.is_empty(),
-        "it may have answered OK to waiters"
-    );
+    assert!(cluster.instances[0].wait_for_agent_exit().await.success());
+    cluster.instances[0].start();
+    let state = cluster.wait_for_data(0).await;
+    assert!(state.orderly_stop.is_some() && state.not_strict.is_empty());
     cluster.boot(0).await;
     let faults = send(&cluster, &client, &FaultRequest::Look).await;
-    assert_eq!(faults.faults.finished, ["run/stop/shop-0"]);
     assert!(faults.faults.server.is_some_and(|other| other != server));
 }
 

@@ -19,19 +19,25 @@ pub struct FailedPrimary {
     pub kept: GtidSet,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Ending {
+    Kill,
+    /// The blocked commits are confirmed, and mysqld then shuts down cleanly.
+    Shutdown,
+}
+
 impl FailedPrimary {
     /// Kills the primary with SIGKILL while `waiters` commits are blocked.
     pub async fn killed(waiters: u64) -> Self {
-        Self::terminated_by(waiters, Signal::SIGKILL).await
+        Self::ended_by(waiters, Ending::Kill).await
     }
 
-    pub async fn terminated_by(waiters: u64, signal: Signal) -> Self {
-        let cluster = Cluster::start_writable(2).await;
-        Self::from_cluster(cluster, waiters, signal).await
+    pub async fn ended_by(waiters: u64, ending: Ending) -> Self {
+        Self::from_cluster(Cluster::start_writable(2).await, waiters, ending).await
     }
 
     /// Builds the fixture from an existing two-instance cluster.
-    pub async fn from_cluster(cluster: Cluster, waiters: u64, signal: Signal) -> Self {
+    pub async fn from_cluster(cluster: Cluster, waiters: u64, ending: Ending) -> Self {
         let former_uuid = cluster.uuid(0).await;
         let mut client = cluster.app(0).await;
         client.run(CREATE_TABLE).await;
@@ -45,11 +51,20 @@ impl FailedPrimary {
                 server.last_binlog_gtids.subtract(&before).count() >= u128::from(waiters)
             })
             .await;
-        cluster.instances[0].signal_mysqld(signal);
+        match ending {
+            Ending::Kill => cluster.instances[0].signal_mysqld(Signal::SIGKILL),
+            Ending::Shutdown => {
+                let mut admin = cluster.admin(0).await;
+                admin
+                    .run("SET GLOBAL rpl_semi_sync_source_enabled=OFF")
+                    .await;
+                cluster.stop(0).await;
+            }
+        }
         let state = cluster.wait_until_gated(0).await;
         let told = waiting.join_all().await;
         let lied = told.iter().filter(|told| told.is_ok()).count();
-        let lies = signal != Signal::SIGKILL;
+        let lies = ending == Ending::Shutdown;
         assert_eq!(lied > 0, lies, "OKs without a copy: {lied}");
         cluster.promote(1, 0).await;
         cluster.enable_writes(1, 0).await;
