@@ -123,6 +123,11 @@ fn advance(observed: &mut Observed, milliseconds: u64) {
     timers.extend(waits.freeze_failed_milliseconds.values_mut());
     timers.extend(waits.stale_endpoint_milliseconds.values_mut());
     for instance in observed.instances.values_mut() {
+        if let Seen::Present(pvc) = &mut instance.pvc
+            && let Seen::Present(node) = &mut pvc.lost_node
+        {
+            timers.push(&mut node.milliseconds);
+        }
         match &mut instance.agent {
             Seen::Present(agent) => {
                 let silences = agent

@@ -22,9 +22,11 @@ use tokio_util::task::AbortOnDropHandle;
 use wire::operator_fault;
 
 use crate::agents::ConnectionPacer;
+use crate::cluster::lost_nodes::poll_lost_nodes;
 use crate::context::crd_check::CrdSchemaCheck;
 use crate::context::explanations::PassExplanations;
 use crate::context::keyed_semaphore::KeyedSemaphore;
+use crate::context::lost_nodes::LostNodes;
 use crate::context::service_name_locks::ServiceNameLocks;
 use crate::context::shard::Shard;
 use crate::context::{Caches, Context, GameDayMode, crd_check};
@@ -198,6 +200,7 @@ pub async fn run_with(
         pacer: ConnectionPacer::default(),
         explanations: PassExplanations::default(),
         crd_check: CrdSchemaCheck::default(),
+        lost_nodes: LostNodes::default(),
         is_watched_namespace_terminating: watch::Sender::new(false),
         reconcile_permits: Semaphore::new(MAX_CONCURRENT_RECONCILES),
         namespace_permits: KeyedSemaphore::default(),
@@ -240,6 +243,7 @@ pub async fn run_with(
     while !wait_for_cache_sync(&context, &stop).await {
         tracing::warn!("still waiting for the watch caches to sync");
     }
+    background.spawn(poll_lost_nodes(context.clone()));
     let (lease_client, runtime) = lease.unwrap_or((client, Handle::current()));
     run_leader_terms(&context, &options, &trigger, lease_client, runtime, &stop).await;
     tracing::info!("operator stopped");

@@ -6,7 +6,8 @@ use crate::tokens::{Result, Tokens};
 use crate::{parse_gtids, parse_uuid};
 use katazuke_core::Epoch;
 use katazuke_core::observed::{
-    BinlogSummary, DataDirState, Pvc, RollbackArchive, RollbackMarker, RollbackMethod,
+    BinlogSummary, DataDirState, LostNode, ObservationFailure, Pvc, RollbackArchive,
+    RollbackMarker, RollbackMethod, Seen,
 };
 use katazuke_core::storage::replacement::Replacement;
 
@@ -117,6 +118,18 @@ pub(crate) fn parse_pvc(ordinal: katazuke_core::record::Ordinal, tokens: &Tokens
                 required_gib: Some(tokens.number("required-gib", 0)?).filter(|size| *size > 0),
             },
             Some(other) => return Err(format!("unknown value replace={other}")),
+        },
+        lost_node: match (tokens.get("lost-node"), tokens.get("node-unknown")) {
+            (Some(name), _) => Seen::Present(LostNode {
+                name: name.to_owned(),
+                milliseconds: tokens.milliseconds("lost-for")?.unwrap_or(0),
+                rebuilds_ahead: tokens.number("rebuilds-ahead", 0)?,
+            }),
+            (None, Some(reason)) => Seen::Unknown(ObservationFailure {
+                milliseconds: 0,
+                reason: reason.to_owned(),
+            }),
+            (None, None) => Seen::Absent,
         },
     })
 }

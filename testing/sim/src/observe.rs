@@ -122,6 +122,7 @@ impl Simulation {
                 generation,
                 served: true,
                 replacement: Replacement::NotNeeded,
+                lost_node: Seen::Absent,
                 // Retention marks and PVC deletion are covered by the operator's tests.
                 retained: self.config.replicas <= ordinal.0,
                 marked: self.config.replicas <= ordinal.0,

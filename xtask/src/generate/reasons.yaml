@@ -653,7 +653,7 @@
       meaning: mysqld rejected settings and keeps their previous values.
       action: Correct them.
     - names: [SettingsAdjusted]
-      meaning: mysqld uses another `max_allowed_packet` or `log_error_services`, because the agent needs it.
+      meaning: mysqld uses a larger `max_allowed_packet`, because cloning needs it.
       action: Set the value in the message.
     - names: [SettingsIgnored, SettingsOmitted]
       meaning: Lines of an option file have no effect, or are refused and withheld from mysqld.
@@ -844,6 +844,8 @@
     - names: [InstanceLeaves]
       meaning: A scale-down will remove the instance.
       action: If it stalls, restore the other replicas.
+    - names: [NodeLost]
+      meaning: The Node of an instance's local volume was deleted, so the instance is cloned onto a new PVC. The old PVC is retained.
     - names: [InstanceTrouble]
       meaning: A Pod cannot start.
       action: Correct the cause in the Event.

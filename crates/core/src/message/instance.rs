@@ -6,13 +6,14 @@ use super::applier::applier_stopped;
 use super::command::{discard_offer, rebuild_offer, switchover_command};
 use super::{NO_ERROR_LOGGED, Render, applier_lock, optional, primary_name, terminated};
 use crate::differences::repair::is_protected;
-use crate::observed::{Observed, RebuildPolicy, ReplicationErrorKind};
+use crate::observed::{Observed, RebuildPolicy, ReplicationErrorKind, Seen};
 use crate::reason::{
     ContactFailure, FailedStarts, InstanceReason, LagEffect, LostNodeRemedy, PodFailure,
     RollbackBlocker, TransientState, TruncationBlocker,
 };
 use crate::record::Ordinal;
 use crate::replication::replica_state::{ReplicaState, RollbackJustification};
+use crate::situation::lost_node::{REBUILDING_CLUSTERS_MAX, REREGISTRATION_MILLISECONDS};
 
 impl Render for TransientState {
     fn render(&self, observed: &Observed) -> String {
@@ -95,22 +96,48 @@ const LAG_ADVICE: &str =
 
 fn lost_node(observed: &Observed, instance: Ordinal, remedy: LostNodeRemedy) -> String {
     let name = observed.name(instance);
+    let offer = rebuild_offer(observed, instance);
+    let finding = match observed.lost_node(instance) {
+        Some(Seen::Present(node)) => format!("Its volume is on the deleted Node {}. ", node.name),
+        Some(Seen::Unknown(failure)) => format!(
+            "The operator cannot tell whether its Node was deleted: {} ",
+            terminated(&failure.reason)
+        ),
+        Some(Seen::Absent) | None => String::new(),
+    };
+    let free = format!("Free resources on a node that {name} can use, or lower spec.resources.");
+    let rebuild = format!(
+        "{finding}If the volume of {name} is tied to a node or zone that will not return, rebuild \
+         the instance. {offer}"
+    );
     match remedy {
         LostNodeRemedy::DeleteNode => format!(
             "If the node of {name} will not return, make sure that it is powered off and delete \
              its Node object. The Pod is then recreated, and the status says whether the instance \
              needs a rebuild."
         ),
-        LostNodeRemedy::Rebuild => format!(
-            "If the volume of {name} is tied to a node or zone that will not return, rebuild the \
-             instance. {}",
-            rebuild_offer(observed, instance)
-        ),
+        LostNodeRemedy::FreeResources => free,
+        LostNodeRemedy::FreeResourcesOrRebuild => format!("{free} {rebuild}"),
+        LostNodeRemedy::Rebuild => rebuild,
         LostNodeRemedy::RecoverVolume => format!(
-            "The volume of {name} may have committed data that the primary lacks. If its node or \
-             zone is lost, try to recover the volume before you replace it \
+            "{finding}The volume of {name} may have committed data that the primary lacks. If its \
+             node or zone is lost, try to recover the volume before you replace it \
              (docs/guide/failure-modes.md)."
         ),
+        LostNodeRemedy::AwaitApproval => format!(
+            "{finding}{name} is not rebuilt automatically because spec.rebuild.policy is Manual. \
+             {offer}"
+        ),
+        LostNodeRemedy::AwaitNode => format!(
+            "{finding}If that Node stays away for {} minutes, the operator clones {name} onto a \
+             new PVC.",
+            REREGISTRATION_MILLISECONDS / 60_000
+        ),
+        LostNodeRemedy::AwaitOtherClusters => format!(
+            "{finding}The operator clones {name} onto a new PVC when fewer than \
+             {REBUILDING_CLUSTERS_MAX} other clusters are rebuilding an instance."
+        ),
+        LostNodeRemedy::Replace => format!("{finding}The operator clones {name} onto a new PVC."),
     }
 }
 
@@ -150,7 +177,7 @@ fn replica_state(observed: &Observed, instance: Ordinal, state: &ReplicaState) -
     let is_terminating = observed.agent(instance).is_some_and(|it| it.terminating);
     let predicate: &str = match state {
         ReplicaState::NeedsAttach | ReplicaState::NeedsStart if is_terminating => {
-            "is shutting down because its Pod is terminating."
+            "is shutting down."
         }
         ReplicaState::Acker => "is a semi-sync replica.",
         ReplicaState::NoPod => "has no Pod, so it is out of service.",

@@ -423,6 +423,15 @@ fn write_pvc(line: &mut LineBuilder, pvc: &Pvc) {
     line.flag_if(pvc.retained, "kept");
     line.flag_if(pvc.marked && !pvc.retained, "retained");
     line.flag_if(pvc.deleting, "claim-deleting");
+    match &pvc.lost_node {
+        Seen::Present(node) => {
+            line.value("lost-node", &node.name);
+            line.milliseconds("lost-for", Some(node.milliseconds), None);
+            line.value_unless_default("rebuilds-ahead", node.rebuilds_ahead, &0);
+        }
+        Seen::Absent => {}
+        Seen::Unknown(failure) => line.quoted("node-unknown", Some(&failure.reason)),
+    }
     match pvc.replacement {
         Replacement::NotNeeded => {}
         Replacement::Needed => line.value("replace", "needed"),

@@ -208,6 +208,19 @@ pub struct Pvc {
     pub deleting: bool,
     /// Whether `spec.storage.replaceVolumes` asks for a new PVC.
     pub replacement: Replacement,
+    /// The deleted Node that had the volume. It is looked for only while the Pod is unschedulable.
+    pub lost_node: Seen<LostNode>,
+}
+
+/// A deleted Node, which was the only one that could use a volume.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LostNode {
+    /// The host's name in the PersistentVolume.
+    pub name: String,
+    /// The time since the operator found the Node missing.
+    pub milliseconds: u64,
+    /// The other clusters that are rebuilding an instance; 0 if this one already is.
+    pub rebuilds_ahead: usize,
 }
 
 /// The state reported by an agent.
@@ -453,6 +466,11 @@ impl Observed {
         self.instances
             .get(&ordinal)
             .and_then(|instance| instance.agent.present())
+    }
+
+    /// What is known about the Node of an instance's volume.
+    pub(crate) fn lost_node(&self, ordinal: Ordinal) -> Option<&Seen<LostNode>> {
+        Some(&self.instances.get(&ordinal)?.pvc.present()?.lost_node)
     }
 
     /// Whether the agent's last rejected command was of this kind.

@@ -49,10 +49,22 @@ pub enum InstanceReason {
 pub enum LostNodeRemedy {
     /// The Pod is still assigned to the node.
     DeleteNode,
-    /// The new Pod cannot be scheduled, and the primary has all acknowledged transactions.
+    /// No node has room for the Pod, and its volume is no obstacle.
+    FreeResources,
+    /// The volume rules out some nodes, and others have no room.
+    FreeResourcesOrRebuild,
+    /// The volume prevents scheduling, and the primary has all acknowledged transactions.
     Rebuild,
     /// The new Pod cannot be scheduled, and its volume may have data that the primary lacks.
     RecoverVolume,
+    /// The volume's Node is deleted, and `spec.rebuild.policy` is `Manual`.
+    AwaitApproval,
+    /// The deleted Node may still register again.
+    AwaitNode,
+    /// Too many other clusters are rebuilding an instance.
+    AwaitOtherClusters,
+    /// The operator moves the instance to a new volume now.
+    Replace,
 }
 
 /// What a replica's lag means for readers.

@@ -21,7 +21,7 @@ use crate::replication::routing::{
 use crate::replication::slow_failover::{
     ORDERLY_OVERTAKE_MILLISECONDS, OVERTAKE_MILLISECONDS, RECONNECT_TIMEOUT_MILLISECONDS,
 };
-use crate::situation::lost_node::LOST_NODE_ADVICE_MILLISECONDS;
+use crate::situation::lost_node::{LOST_NODE_ADVICE_MILLISECONDS, REREGISTRATION_MILLISECONDS};
 
 /// Shorter silences of a mysqld or its source are normal. The caller must run a pass when a
 /// silence reaches this length.
@@ -31,7 +31,7 @@ pub const UNRESPONSIVE_THRESHOLD_MILLISECONDS: u64 = 1_000;
 const SAMPLE_INTERVAL_MILLISECONDS: u64 = 250;
 
 /// Every fixed timeout that a decision compares a timer with.
-const TIMEOUTS: [u64; 24] = [
+const TIMEOUTS: [u64; 25] = [
     APPLIER_RETRY_END_MILLISECONDS,
     APPLIER_RETRY_MILLISECONDS,
     CALM_MILLISECONDS,
@@ -50,6 +50,7 @@ const TIMEOUTS: [u64; 24] = [
     RECONNECT_TIMEOUT_MILLISECONDS,
     REJOIN_DELAY_MILLISECONDS,
     REMOVAL_TIMEOUT_MILLISECONDS,
+    REREGISTRATION_MILLISECONDS,
     RESTART_AFTER_MILLISECONDS,
     SLOW_REPORT_DELAY_MILLISECONDS,
     SWAP_MILLISECONDS,
@@ -112,6 +113,9 @@ fn wait_timers(observed: &Observed, conditions: &TimedConditions) -> Vec<u64> {
     timers.extend(waits.stale_endpoint_milliseconds.values());
     timers.extend(waits.caught_up_milliseconds.values());
     timers.extend(waits.received_late_milliseconds.values());
+    let instances = observed.instances.keys();
+    let lost_nodes = instances.filter_map(|it| observed.lost_node(*it)?.present());
+    timers.extend(lost_nodes.map(|node| node.milliseconds));
     timers
 }
 

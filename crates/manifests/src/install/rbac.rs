@@ -111,6 +111,8 @@ fn cluster_scoped_rules() -> Vec<PolicyRule> {
     vec![
         // To detect Pods on out-of-service nodes.
         rule("", &["nodes"], &READ_VERBS),
+        // To find out whether an unschedulable Pod's volume is on a deleted Node.
+        rule("", &["persistentvolumes"], &["get"]),
         // To check the class before PVCs are replaced, and that of a backup's scratch volume.
         rule("storage.k8s.io", &["storageclasses"], &["get"]),
         // To maintain the policy that protects the CRD, which is also its owner. Server-side apply

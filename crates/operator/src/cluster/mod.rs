@@ -4,6 +4,7 @@ pub(crate) mod endpoints;
 pub mod ha;
 pub(crate) mod inactive_shards;
 pub mod label_repair;
+pub(crate) mod lost_nodes;
 mod pod_admission;
 mod prepared_pvcs;
 mod pvc_replacement;

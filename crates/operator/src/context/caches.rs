@@ -23,7 +23,7 @@ pub struct Caches {
     pub secrets: Arc<Cache<Secret>>,
     pub endpoint_slices: Arc<Cache<EndpointSlice>>,
     pub pdbs: Arc<Cache<PodDisruptionBudget>>,
-    /// All Nodes. Only their taints and zones are used.
+    /// All Nodes. Only their names, labels and taints are used.
     pub nodes: Arc<Cache<Node>>,
     pub backups: Arc<Cache<MySQLBackup>>,
     /// Backup and restore Jobs.

@@ -10,6 +10,7 @@ pub(crate) mod crd_check;
 pub(crate) mod disk_usages;
 pub mod explanations;
 pub(crate) mod keyed_semaphore;
+pub(crate) mod lost_nodes;
 pub(crate) mod mysqld_states;
 pub(crate) mod service_name_locks;
 pub mod shard;
@@ -32,6 +33,7 @@ use crate::model::disruption;
 use crd_check::CrdSchemaCheck;
 use explanations::PassExplanations;
 use keyed_semaphore::KeyedSemaphore;
+use lost_nodes::LostNodes;
 use service_name_locks::ServiceNameLocks;
 use shard::Shard;
 
@@ -68,6 +70,7 @@ pub struct Context {
     /// The last pass of each cluster, for `katazuke explain`.
     pub explanations: PassExplanations,
     pub crd_check: CrdSchemaCheck,
+    pub lost_nodes: LostNodes,
     /// Always false for an operator that manages all namespaces.
     pub is_watched_namespace_terminating: watch::Sender<bool>,
     /// Limits concurrent reconciliations of owned objects.

@@ -39,6 +39,8 @@ leader::event_reasons! {
     InstanceCreated: Normal,
     /// A Pod was deleted.
     InstanceDeleted: Normal,
+    /// An instance is moving to a new volume, because the Node of its volume was deleted.
+    NodeLost: Warning,
     /// An instance will be removed by a scale-down.
     InstanceLeaves: Normal,
     /// A manual fence took effect.

@@ -17,3 +17,4 @@ pub mod record;
 pub(crate) mod secrets;
 pub(crate) mod start_outcome;
 pub(crate) mod validated_spec;
+pub(crate) mod volume_host;

@@ -140,6 +140,11 @@ fn is_sidecar(pod: &Pod, container: &ContainerStatus) -> bool {
     !is_mysqld(container) && all.any(is_mysqld)
 }
 
+/// Whether the scheduler has found no node for the Pod.
+pub(crate) fn is_unscheduled(pod: &Pod) -> bool {
+    diagnose_scheduling(pod).is_some()
+}
+
 fn diagnose_scheduling(pod: &Pod) -> Option<PodDiagnosis> {
     let conditions = pod.status.as_ref()?.conditions.as_ref()?;
     let condition = conditions

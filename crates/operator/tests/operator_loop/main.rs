@@ -25,6 +25,7 @@ mod first_start;
 mod game_days;
 mod images;
 mod logging;
+mod lost_nodes;
 mod maintenance;
 mod manual_fence;
 mod metrics;

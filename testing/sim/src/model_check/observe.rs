@@ -89,6 +89,7 @@ impl ModelState {
                 generation: 0,
                 served: true,
                 replacement: Replacement::NotNeeded,
+                lost_node: Seen::Absent,
                 retained: false,
                 marked: false,
                 deleting: false,

@@ -118,28 +118,38 @@ pub(super) fn blocked_reason(
     observed: &Observed,
     approval: &Approval,
 ) -> Option<(Ordinal, TargetBlocker)> {
-    let (instance, pvc_uid) = match approval.action.as_ref().ok()? {
-        ApprovedAction::Discard { instance, .. } => (*instance, None),
-        ApprovedAction::Rebuild { instance, pvc_uid } => (*instance, Some(pvc_uid)),
+    match approval.action.as_ref().ok()? {
+        ApprovedAction::Discard { instance, .. } => target_blocker(observed, *instance)
+            .or_else(|| unapproved_gtids_reason(observed, *instance, approval))
+            .map(|blocker| (*instance, blocker)),
+        ApprovedAction::Rebuild { instance, pvc_uid } => {
+            Some((*instance, rebuild_blocker(observed, *instance, pvc_uid)?))
+        }
         ApprovedAction::Promote { .. }
         | ApprovedAction::Trust { .. }
-        | ApprovedAction::Adopt { .. } => return None,
-    };
-    let Some(seen) = observed.instances.get(&instance) else {
-        return Some((instance, TargetBlocker::NotFound));
-    };
+        | ApprovedAction::Adopt { .. } => None,
+    }
+}
+
+fn target_blocker(observed: &Observed, instance: Ordinal) -> Option<TargetBlocker> {
+    if !observed.instances.contains_key(&instance) {
+        return Some(TargetBlocker::NotFound);
+    }
     if observed.record.primary_ordinal() == Some(instance) {
-        return Some((instance, TargetBlocker::IsPrimary));
+        return Some(TargetBlocker::IsPrimary);
     }
-    if manual_fence::is_active_or_imminent(observed, instance) {
-        return Some((instance, TargetBlocker::ManuallyFenced));
+    manual_fence::is_active_or_imminent(observed, instance).then_some(TargetBlocker::ManuallyFenced)
+}
+
+/// Why the instance cannot leave this PVC for a new one, whoever asks for it.
+pub(crate) fn rebuild_blocker(
+    observed: &Observed,
+    instance: Ordinal,
+    pvc_uid: &str,
+) -> Option<TargetBlocker> {
+    if let Some(blocker) = target_blocker(observed, instance) {
+        return Some(blocker);
     }
-    let Some(pvc_uid) = pvc_uid else {
-        return Some((
-            instance,
-            unapproved_gtids_reason(observed, instance, approval)?,
-        ));
-    };
     let acknowledging = attached_ackers(observed);
     let others = acknowledging.iter().filter(|other| **other != instance);
     // No other replica will ever stand in, and the status has warned of the downtime.
@@ -149,21 +159,21 @@ pub(super) fn blocked_reason(
         && others.count() < observed.record.k as usize
     {
         let required = observed.record.k;
-        return Some((instance, TargetBlocker::NeededAsAcker { required }));
+        return Some(TargetBlocker::NeededAsAcker { required });
     }
-    let present = seen.pvc.present()?;
-    if present.uid != *pvc_uid {
+    let present = observed.instances.get(&instance)?.pvc.present()?;
+    if present.uid != pvc_uid {
         let actual = present.uid.clone();
-        let approved = pvc_uid.clone();
-        return Some((instance, TargetBlocker::PvcMismatch { actual, approved }));
+        let approved = pvc_uid.to_owned();
+        return Some(TargetBlocker::PvcMismatch { actual, approved });
     }
     if let Some(extra) =
         terminating_pvc::gtids_missing_on_primary(observed, instance).filter(|_| present.deleting)
     {
-        return Some((instance, TargetBlocker::OnlyCopy(extra)));
+        return Some(TargetBlocker::OnlyCopy(extra));
     }
     let known = present.generation == observed.record.generation(instance);
-    (!known).then_some((instance, TargetBlocker::AlreadyRebuilding))
+    (!known).then_some(TargetBlocker::AlreadyRebuilding)
 }
 
 /// Reports errant transactions that the approval does not cover. Having none is not an error: they

@@ -27,7 +27,9 @@ pub use promotion::PromotionApproval;
 pub use suggest::suggested_approvals;
 
 pub(crate) use adopt::approved_adoption;
-pub(crate) use discard::{approved_discard, approved_rebuild, record_completed_discard};
+pub(crate) use discard::{
+    approved_discard, approved_rebuild, rebuild_blocker, record_completed_discard,
+};
 pub(crate) use promotion::approved_promotion;
 pub(crate) use suggest::{discard_value, suggest_accept_loss, suggest_adopt, suggest_choose};
 pub(crate) use trust::{can_take_over, record_approved_trust};

@@ -29,6 +29,8 @@ pub(crate) const NAMESPACE: &str = "db";
 pub(crate) const GROUP: &str = "mysql.katazuke.dev/v1alpha1";
 /// An admission hook sets this `schedulerName` to make a Pod unschedulable.
 pub(crate) const NO_NODE: &str = "no-node";
+/// The annotation of such a Pod that has the scheduler's explanation.
+pub(crate) const SCHEDULER_MESSAGE: &str = "test/scheduler-message";
 
 /// Identifies the Pod that has an IP address.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -435,7 +437,11 @@ fn sync_unschedulable_pod(api: &FakeApi, key: &ObjectKey, pod: &Value) -> bool {
     }
     if pod["metadata"]["deletionTimestamp"].is_null() {
         api.change("pods", &key.name, |pod| {
-            pod["status"]["conditions"] = json!([{"type": "PodScheduled", "status": "False"}]);
+            let mut condition = json!({"type": "PodScheduled", "status": "False"});
+            if let Some(message) = pod["metadata"]["annotations"].get(SCHEDULER_MESSAGE) {
+                condition["message"] = message.clone();
+            }
+            pod["status"]["conditions"] = json!([condition]);
         });
     } else {
         api.with_store(|store| store.remove(key));

@@ -149,6 +149,7 @@ async fn write_record(
     record: &Record,
 ) -> Result<ActionOutcome, ActionError> {
     preparation::confirm_recorded_pvcs(ctx, record).await?;
+    preparation::confirm_lost_node(ctx, record).await?;
     let api: Api<MySQLCluster> = namespaced_api(ctx);
     let name = ctx.cluster.name_any();
     let desired = record::to_status(record);

@@ -1,7 +1,9 @@
-//! Creates and deletes prepared PVCs, and hands them over to their instances.
+//! Creates and deletes prepared PVCs, and hands them over to their instances. Confirms the reasons
+//! for a new volume before it is recorded.
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use katazuke_core::record::{Ordinal, Record};
+use katazuke_core::situation::lost_node;
 use kube::api::Patch;
 use kube::{Api, ResourceExt};
 use leader::api_error::ApiStatus;
@@ -10,7 +12,10 @@ use serde_json::json;
 
 use super::{ActionContext, ActionOutcome, create_pvc, namespaced_api};
 use crate::cluster::ha::error::ActionError;
+use crate::cluster::lost_nodes::read_finding;
 use crate::cluster::prepared_pvcs::{PREPARED_FOR, is_prepared, mark_prepared};
+use crate::context::lost_nodes::Finding;
+use crate::k8s::cache::key_by_name;
 use crate::k8s::params::{delete_if_unchanged, patch_params};
 use crate::model::pvc_usage::is_cluster_pvc;
 
@@ -64,6 +69,37 @@ pub(super) async fn confirm_recorded_pvcs(
         }
     }
     Ok(())
+}
+
+/// If `next` gives up the volume on a deleted Node, reads the PVC, the volume and the Node again.
+/// A failure changes the next snapshot, so that the write is not planned again and holds up nothing.
+pub(super) async fn confirm_lost_node(
+    ctx: &ActionContext<'_>,
+    next: &Record,
+) -> Result<(), ActionError> {
+    let Some((ordinal, _)) = lost_node::replaced_by(ctx.observed, next) else {
+        return Ok(());
+    };
+    let lost_nodes = &ctx.context.lost_nodes;
+    let instance = ctx.observed.instances.get(&ordinal);
+    let seen = instance.and_then(|it| it.pvc.present());
+    let seen = seen.ok_or(ActionError::RecordConflict)?;
+    let finding = match fetch(ctx, ordinal, seen.generation).await {
+        Ok(Some(pvc))
+            if pvc.uid().as_ref() == Some(&seen.uid)
+                && pvc.metadata.deletion_timestamp.is_none() =>
+        {
+            read_finding(ctx.client, &pvc, &[]).await
+        }
+        Ok(_) => None,
+        Err(error) => Some(Finding::Unknown(error.to_string())),
+    };
+    if !matches!(finding, Some(Finding::Lost(..))) {
+        lost_nodes.set_finding(&seen.uid, finding);
+        return Err(ActionError::RecordConflict);
+    }
+    let has_begun = key_by_name(ctx.cluster).is_some_and(|key| lost_nodes.begin_rebuild(&key));
+    has_begun.then_some(()).ok_or(ActionError::RecordConflict)
 }
 
 /// Puts a prepared PVC under the deletion policy. This precedes the creation of its Pod.

@@ -22,6 +22,7 @@ use katazuke_core::record::{
 use katazuke_core::replication::routing::fallback_pin;
 use katazuke_core::replication::standby::source_link;
 use katazuke_core::replication::switchover::switchover_cause;
+use katazuke_core::situation::lost_node;
 use katazuke_core::storage::terminating_pvc::has_data_on_terminating_pvc;
 use katazuke_core::{Judgement, Observed};
 
@@ -103,6 +104,7 @@ pub(super) fn record_update_events(
     }
     events.extend(approvals::applied_approval_events(before, after));
     events.extend(differences::mark_events(observed, after));
+    events.extend(lost_node_event(observed, after));
     events.extend(durability_change_event(before, after));
     events.extend(promotion_event(observed, after));
     if after.demotion.awaits_peer && !before.demotion.awaits_peer {
@@ -112,6 +114,22 @@ pub(super) fn record_update_events(
     events.extend(pending_deletion_events(observed, after));
     events.extend(acker_change_events(observed, judgement, before, after));
     events
+}
+
+fn lost_node_event(observed: &Observed, after: &Record) -> Option<HaEvent> {
+    let (ordinal, node) = lost_node::replaced_by(observed, after)?;
+    let message = format!(
+        "The volume of {} is on the deleted Node {}, so the instance is cloned onto a new PVC. PVC \
+         {} is retained.",
+        observed.name(ordinal),
+        node.name,
+        manifests::names::pvc(
+            &observed.cluster,
+            ordinal.0,
+            observed.record.generation(ordinal)
+        )
+    );
+    Some(instance_event(ordinal, EventReason::NodeLost, message))
 }
 
 fn promotion_event(observed: &Observed, after: &Record) -> Option<HaEvent> {

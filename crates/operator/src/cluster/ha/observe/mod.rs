@@ -363,6 +363,8 @@ fn observe_pvc(
             .contains_key(manifests::labels::KEPT_SINCE),
         marked: has_retention_annotation(pvc),
         deleting: pvc.metadata.deletion_timestamp.is_some(),
+        // The observer adds it.
+        lost_node: Seen::Absent,
     })
 }
 

@@ -79,6 +79,11 @@ impl Observer {
             now_seconds: now_seconds(),
         };
         let mut observed = observe(&inputs);
+        for instance in observed.instances.values_mut() {
+            if let Seen::Present(pvc) = &mut instance.pvc {
+                pvc.lost_node = cluster.context.lost_nodes.observe(&cluster.key, &pvc.uid);
+            }
+        }
         if let Some(spec) = &resources.valid_spec {
             observed.prepared_pvcs = find_prepared_pvcs(&inputs, &spec.cluster);
         }
