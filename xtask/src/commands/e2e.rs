@@ -22,7 +22,11 @@ pub(crate) struct Arguments {
     /// Inject this many random faults or fault pairs under continuous write load.
     #[arg(long)]
     random: Option<u32>,
-    /// Seed for --random.
+    /// Inject this many signals, kills, freezes, force deletes and switchovers in quick succession,
+    /// under 16 writers. Even seeds use the durability level Fsynced.
+    #[arg(long, conflicts_with_all = ["all", "list", "random", "record", "scenario"])]
+    dense: Option<usize>,
+    /// Seed for --random and --dense.
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// Merge the results into target/e2e/results.md and signals.md.
@@ -41,6 +45,10 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
         let round = drill::run_random(faults, arguments.seed)?;
         super::soak::print_summary(std::slice::from_ref(&round));
         round.result?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    if let Some(faults) = arguments.dense {
+        drill::run_dense(faults, arguments.seed)?;
         return Ok(ExitCode::SUCCESS);
     }
     let reports = drill::run(&select_drills(arguments)?)?;

@@ -63,6 +63,8 @@ enum Case {
     Container,
     /// The primary's node is lost.
     Node,
+    /// The primary's node is shut down without a drain. The baseline is not measured.
+    Shutdown,
     /// A switchover between two instances of 2Gi, with default settings.
     TwoInstances,
 }
@@ -74,6 +76,7 @@ impl Case {
             Self::Mysqld | Self::LargeMysqld => Fault::KillMysqld,
             Self::Container => Fault::KillContainer,
             Self::Node => Fault::CrashNode,
+            Self::Shutdown => Fault::ShutDownNode,
         }
     }
 
@@ -108,7 +111,7 @@ struct Benchmark<'a> {
     terminal: Terminal,
     /// The cluster of each build, by the build's title.
     clusters: BTreeMap<&'static str, MysqlClusterName>,
-    /// The node of the operators, which is never crashed.
+    /// The node of the operators, which stays up.
     operator_node: String,
     writers: u32,
     samples: BTreeMap<(Case, &'static str), Samples>,
@@ -148,10 +151,16 @@ pub(crate) fn measure(options: &Options) -> Result<()> {
         .iter()
         .filter(is_selected)
         .try_for_each(|case| {
-            for (title, namespace, ..) in &builds {
+            // Under the latest release, writes would not resume until the node returned.
+            let builds = if *case == Case::Shutdown {
+                &builds[..1]
+            } else {
+                &builds[..]
+            };
+            for (title, namespace, ..) in builds {
                 bench.ensure_cluster(title, case.manifest(namespace))?;
             }
-            let turns = (0..options.rounds).flat_map(|_| &builds);
+            let turns = (0..options.rounds).flat_map(|_| builds);
             turns
                 .into_iter()
                 .try_for_each(|(title, ..)| bench.take_turn(*case, title))
@@ -229,8 +238,8 @@ impl<'a> Benchmark<'a> {
             .transpose()?;
         let writer = start_writer(harness, &name, &table)?;
         let mut play = DemoRun::new(harness, name.clone(), writer, 0.0);
-        let step = if case == Case::Node {
-            self.crash_node(&mut play)?
+        let step = if matches!(case, Case::Node | Case::Shutdown) {
+            self.take_node_down(&mut play, &case.fault())?
         } else {
             self.measure_step(&mut play, &case.fault())?
         };
@@ -264,7 +273,7 @@ impl<'a> Benchmark<'a> {
     }
 
     /// The other cluster is paused, because its endpoint changes would delay those that are measured.
-    fn crash_node(&mut self, play: &mut DemoRun<'_>) -> Result<StepMeasurement> {
+    fn take_node_down(&mut self, play: &mut DemoRun<'_>, fault: &Fault) -> Result<StepMeasurement> {
         let mut away = Vec::new();
         for pod in self.harness.pods(&play.name)? {
             if self.harness.node_of(&pod)? != self.operator_node {
@@ -278,7 +287,7 @@ impl<'a> Benchmark<'a> {
         let harness = self.harness;
         let pause = |name, paused| harness.patch_cluster(name, json!({"spec": {"paused": paused}}));
         other.iter().try_for_each(|name| pause(name, true))?;
-        let step = self.measure_step(play, &Fault::CrashNode)?;
+        let step = self.measure_step(play, fault)?;
         other.iter().try_for_each(|name| pause(name, false))?;
         self.measure_step(play, &Fault::StartNode)?;
         other

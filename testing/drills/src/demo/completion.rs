@@ -139,7 +139,7 @@ impl Step<'_> {
                 let uid = now.ready_pods.get(&old.pod);
                 detected && uid.is_some() && uid != before.ready_pods.get(&old.pod)
             }),
-            Fault::CrashNode => now.epoch > before.epoch && !now.healthy,
+            Fault::CrashNode | Fault::ShutDownNode => now.epoch > before.epoch && !now.healthy,
             Fault::SwitchOver { .. } => now.handled_request != before.handled_request,
             Fault::StartNode => now.healthy,
         }

@@ -81,7 +81,7 @@ impl<'a, C: Environment> StepRunner<'a, C> {
                 *first_injection.get_or_insert((start.writer_micros, Instant::now()));
             let leader = inject(&start.primary)?;
             match fault {
-                Fault::CrashNode => self.goal = Goal::Available,
+                Fault::CrashNode | Fault::ShutDownNode => self.goal = Goal::Available,
                 Fault::StartNode => self.goal = Goal::Healthy,
                 Fault::KillMysqld
                 | Fault::KillContainer

@@ -3,7 +3,7 @@
 use super::DemoError;
 use super::measure::{StepRunner, Workload, switchover_id};
 use super::report::DemoReport;
-use testbed::cluster::Cluster;
+use testbed::cluster::{Cluster, SYSTEMD_STOP_TIMEOUT};
 use testbed::harness::{HarnessError, LogScan, MysqlClusterName, TestHarness};
 use testbed::terminal::Terminal;
 use testbed::workload::{WriteHistory, Writer};
@@ -19,6 +19,8 @@ pub enum Fault {
     ForceDeletePod,
     /// The primary's node dies, with all that is on it.
     CrashNode,
+    /// The primary's node is shut down without a drain.
+    ShutDownNode,
     /// A planned change of the primary.
     SwitchOver {
         /// To whom; the operator's choice if `None`.
@@ -36,6 +38,7 @@ impl Fault {
             Self::KillContainer => "kill -9 the primary's container",
             Self::ForceDeletePod => "force-delete the primary's Pod",
             Self::CrashNode => "crash the primary's node",
+            Self::ShutDownNode => "shut down the primary's node",
             Self::SwitchOver { to: None } => "planned switchover",
             // Between two crashes of a node: what has just started is still cold.
             Self::SwitchOver { to: Some(_) } => "switchover between node crashes",
@@ -101,6 +104,11 @@ impl<'a> DemoRun<'a> {
                 Fault::CrashNode => {
                     let node = harness.node_of(&harness.get(&name.namespace, primary)?)?;
                     return crash_node(harness, self.node_down.insert(node));
+                }
+                Fault::ShutDownNode => {
+                    let node = harness.node_of(&harness.get(&name.namespace, primary)?)?;
+                    let node = harness.cluster.node(self.node_down.insert(node))?;
+                    node.shut_down(SYSTEMD_STOP_TIMEOUT)?;
                 }
                 Fault::SwitchOver { to } => {
                     harness.switch_over(name, &switchover_id(), to.as_deref())?;

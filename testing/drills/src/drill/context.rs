@@ -26,9 +26,9 @@ pub(super) const HEALTHY_SECONDS_MAX: u64 = 300;
 /// The timeout for a problem to be reported.
 const REPORT_SECONDS_MAX: u64 = 60;
 /// The size of a drill's cluster.
-const INSTANCES: usize = 3;
+pub(super) const INSTANCES: usize = 3;
 /// Acknowledged probes that show that writes work: about a quarter of a second.
-const REQUIRED_PROBES: usize = 12;
+pub(super) const REQUIRED_PROBES: usize = 12;
 
 /// A drill's cluster, writer and active faults.
 pub(super) struct DrillContext<'a> {

@@ -5,10 +5,12 @@
 //! deleted PVCs and logged errors. The cluster must become Healthy and idle, and `recorder` must
 //! have captured the `expected_signals`.
 //!
-//! `random` injects faults chosen by a seed, and `soak` runs many seeds.
+//! `random` injects faults chosen by a seed, and `soak` runs many seeds. `dense` does not let the
+//! cluster recover between faults.
 
 mod catalog;
 mod context;
+mod dense;
 mod error;
 mod expected_signals;
 mod oracle;
@@ -26,6 +28,7 @@ mod undo;
 mod user_actions;
 
 pub use catalog::{ClusterSetup, Drill, DrillSchedule, all, by_number};
+pub use dense::run_dense;
 pub use error::DrillError;
 pub use oracle::DrillMeasurement;
 pub use random::{InjectionResult, SeedResult, run_random};

@@ -1,6 +1,7 @@
 //! Node, network and control plane faults. Each registers its undo action first.
 
 use std::net::Ipv4Addr;
+use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Pod;
 use manifests::OPERATOR_NAMESPACE;
@@ -12,6 +13,9 @@ use super::undo::Undo;
 use testbed::cluster::{LinkCut, Node};
 use testbed::harness::pod_address;
 
+/// Enough for most orderly stops, but not for all.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(4);
+
 impl DrillContext<'_> {
     pub(super) fn crash_node(&mut self, node: &Node) -> Result<(), DrillError> {
         self.register_fault(Undo::Start(node.clone()));
@@ -21,6 +25,11 @@ impl DrillContext<'_> {
     pub(super) fn power_loss(&mut self, node: &Node) -> Result<(), DrillError> {
         self.register_fault(Undo::Start(node.clone()));
         Ok(node.power_loss()?)
+    }
+
+    pub(super) fn shut_down_node(&mut self, node: &Node) -> Result<(), DrillError> {
+        self.register_fault(Undo::Start(node.clone()));
+        Ok(node.shut_down(SHUTDOWN_TIMEOUT)?)
     }
 
     pub(super) fn freeze_node(&mut self, node: &Node) -> Result<(), DrillError> {

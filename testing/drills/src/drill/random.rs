@@ -8,13 +8,11 @@ use super::DrillError;
 use super::catalog::ClusterSetup;
 use super::context::DrillContext;
 use super::oracle::DrillMeasurement;
-use super::run::{DrillRunner, RunSpec, run_and_verify};
+use super::run::{DrillRunner, RunSpec, WRITERS, run_and_verify, start_drill_test_bed};
 use super::tables::seconds;
 use super::undo::Undo;
-use crate::demo::{build_debug, start_test_bed};
 use testbed::cluster;
 use testbed::harness::AgentPasswordWatcher;
-use testbed::image::MysqlImage;
 use testbed::terminal::Terminal;
 use testbed::workload::{wall_micros, write_gap};
 
@@ -98,9 +96,30 @@ const CONTROL_PLANE_FAULTS: &[(&str, InjectFault)] = &[
     }),
 ];
 
+/// Drawn separately from the lists above, whose lengths determine the faults of the regression seeds.
+const SHUTDOWN: &(&str, InjectFault) = &("shut down the node", |context, pod| {
+    let node = context.node_of(pod)?;
+    context.shut_down_node(&node)
+});
+const SHUTDOWN_INDEX: usize = INSTANCE_FAULTS.len() + CONTROL_PLANE_FAULTS.len();
+const SHUTDOWN_ONE_IN: u8 = 16;
+/// With this value, the seeds 1270, 2253, 2424 and 3015 draw no shutdown.
+const SHUTDOWN_SALT: u64 = 2;
+
 /// All faults, in the order that seeds index them.
 fn faults() -> impl Iterator<Item = &'static (&'static str, InjectFault)> {
-    INSTANCE_FAULTS.iter().chain(CONTROL_PLANE_FAULTS)
+    let listed = INSTANCE_FAULTS.iter().chain(CONTROL_PLANE_FAULTS);
+    listed.chain([SHUTDOWN])
+}
+
+fn draw_fault(rng: &mut fastrand::Rng) -> usize {
+    let listed = rng.usize(0..SHUTDOWN_INDEX);
+    let mut separate = fastrand::Rng::with_seed(rng.get_seed() ^ SHUTDOWN_SALT);
+    if separate.u8(0..SHUTDOWN_ONE_IN) == 0 {
+        SHUTDOWN_INDEX
+    } else {
+        listed
+    }
 }
 
 pub(super) fn fault_titles() -> impl Iterator<Item = &'static str> {
@@ -117,17 +136,16 @@ struct FaultInjection {
 
 impl FaultInjection {
     fn draw(rng: &mut fastrand::Rng) -> Self {
-        let fault = |rng: &mut fastrand::Rng| rng.usize(0..faults().count());
         // Every second fault is the primary's.
         let whom = if rng.bool() {
             0
         } else {
             rng.usize(1..INSTANCES)
         };
-        let mut faults = vec![(fault(rng), whom)];
+        let mut faults = vec![(draw_fault(rng), whom)];
         if rng.u8(0..DOUBLE_FAULT_ONE_IN) == 0 {
             let other = (whom + rng.usize(1..INSTANCES)) % INSTANCES;
-            faults.push((fault(rng), other));
+            faults.push((draw_fault(rng), other));
         }
         faults.sort_by_key(|(fault, _)| is_control_plane_fault(*fault));
         if faults
@@ -142,7 +160,7 @@ impl FaultInjection {
 }
 
 fn is_control_plane_fault(fault: usize) -> bool {
-    fault >= INSTANCE_FAULTS.len()
+    (INSTANCE_FAULTS.len()..SHUTDOWN_INDEX).contains(&fault)
 }
 
 /// The result of an injection from which the cluster recovered.
@@ -182,7 +200,7 @@ impl SeedResult {
 /// Runs one seed. After a failure, the cluster is left running for inspection.
 pub fn run_random(blows: u32, seed: u64) -> Result<SeedResult, DrillError> {
     let mut terminal = Terminal::new();
-    let harness = start_test_bed(MysqlImage::default(), build_debug, &mut terminal)?;
+    let harness = start_drill_test_bed(&mut terminal)?;
     let passwords = AgentPasswordWatcher::start();
     let mut hall = DrillRunner::new(&harness, &passwords);
     let round = run_seed(&mut hall, blows, seed, &mut terminal)?;
@@ -204,7 +222,7 @@ pub(super) fn run_seed(
         expected_signals: None,
     };
     terminal.log(&format!("seed {seed}"));
-    let context = hall.prepare_context(ClusterSetup::Three, &plot.table, terminal)?;
+    let context = hall.prepare_context(ClusterSetup::Three, &plot.table, WRITERS, terminal)?;
     let mut rng = fastrand::Rng::with_seed(seed);
     let mut completed = Vec::new();
     let result = run_and_verify(context, &plot, |context, logs| {

@@ -25,10 +25,12 @@ use testbed::image::{MYSQL, MysqlImage};
 use testbed::terminal::Terminal;
 use testbed::workload::{Probes, RunArguments, Writer};
 
+/// The clients that write during a drill.
+pub(super) const WRITERS: u32 = 4;
 /// Keeps commits in flight at the fault, which is what reveals a lost write.
 pub(super) const WRITER_PAUSE_MILLISECONDS: u64 = 10;
 /// The writer's maximum run time.
-const WRITER_SECONDS_MAX: u64 = 1800;
+const WRITER_SECONDS_MAX: u64 = 3600;
 
 /// How a drill ended.
 #[derive(Debug)]
@@ -44,7 +46,7 @@ pub struct DrillReport {
 /// Brings a local Kubernetes up and runs these drills on it.
 pub fn run(drills: &[&Drill]) -> Result<Vec<DrillReport>, DrillError> {
     let mut terminal = Terminal::new();
-    let harness = start_test_bed(MysqlImage::default(), build_debug, &mut terminal)?;
+    let harness = start_drill_test_bed(&mut terminal)?;
     let passwords = AgentPasswordWatcher::start();
     let mut hall = DrillRunner::new(&harness, &passwords);
     let mut reports = Vec::new();
@@ -53,6 +55,13 @@ pub fn run(drills: &[&Drill]) -> Result<Vec<DrillReport>, DrillError> {
     }
     testbed::cluster::down()?;
     Ok(reports)
+}
+
+/// Starts the local cluster with the program in `KATAZUKE_BINARY`, or else with a debug build.
+pub(super) fn start_drill_test_bed(terminal: &mut Terminal) -> Result<TestHarness, DrillError> {
+    let binary = std::env::var_os("KATAZUKE_BINARY");
+    let build = || binary.map_or_else(build_debug, |path| Ok(path.into()));
+    Ok(start_test_bed(MysqlImage::default(), build, terminal)?)
 }
 
 /// The cluster of every drill.
@@ -108,7 +117,7 @@ impl<'a> DrillRunner<'a> {
             table: format!("drill_{}_{}", drill.number, self.runs),
             expected_signals: expected_signals::for_drill(drill.number),
         };
-        let context = self.prepare_context(drill.setup, &plot.table, terminal)?;
+        let context = self.prepare_context(drill.setup, &plot.table, WRITERS, terminal)?;
         run_and_verify(context, &plot, |context, _| (drill.script)(context))
     }
 
@@ -122,6 +131,7 @@ impl<'a> DrillRunner<'a> {
         &mut self,
         setup: ClusterSetup,
         table: &str,
+        writers: u32,
         terminal: &'b mut Terminal,
     ) -> Result<DrillContext<'b>, DrillError>
     where
@@ -133,7 +143,7 @@ impl<'a> DrillRunner<'a> {
             self.recreate_cluster(&name, setup, terminal)?;
         }
         let first = wait_until_healthy(self.harness, &name, terminal)?;
-        let writer = start_writer(self.harness, table, 4)?;
+        let writer = start_writer(self.harness, table, writers)?;
         let mut context = DrillContext::new(
             self.harness,
             name,

@@ -6,12 +6,11 @@ use std::time::{Duration, Instant};
 
 use super::DrillError;
 use super::random::{SeedResult, run_seed};
-use super::run::{DrillRunner, drill_cluster_name};
+use super::run::{DrillRunner, drill_cluster_name, start_drill_test_bed};
 use super::tables::error_summary;
-use crate::demo::{build_debug, delete_cluster, start_test_bed, stop_test_bed};
+use crate::demo::{delete_cluster, stop_test_bed};
 use testbed::harness::{AgentPasswordWatcher, TestHarness};
 use testbed::host::{project_root, read, write};
-use testbed::image::MysqlImage;
 use testbed::terminal::Terminal;
 
 /// Small, so that a failure is quick to reproduce.
@@ -32,7 +31,7 @@ pub struct SoakReport {
 pub fn soak(minutes: u64, first: u64) -> Result<SoakReport, DrillError> {
     let kept = parse_seeds(&read(&seeds_path())?);
     let mut terminal = Terminal::new();
-    let harness = start_test_bed(MysqlImage::default(), build_debug, &mut terminal)?;
+    let harness = start_drill_test_bed(&mut terminal)?;
     let end = Instant::now() + Duration::from_secs(60 * minutes);
     let new = (first..)
         .filter(|seed| !kept.contains(seed))
