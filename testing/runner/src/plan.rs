@@ -281,6 +281,8 @@ fn full(tier: Tier) -> Vec<Step> {
             step("config and image changes", 30, e2e(&["rollout::"], 1)),
             step("maintenance window", 20, e2e(&["maintenance::"], 1)),
             step("database in use", 60, e2e(&["in_use::"], 1)),
+            step("node shutdowns", 40, e2e(&["node_shutdown::"], 1)),
+            step("slow routing", 10, e2e(&["slow_routing::"], 1)),
             step("comparison and repair", 30, e2e(&["consistency::"], 1)),
             step("restricted platforms and TLS", 30, e2e(&["platform::"], 1)),
             step(
@@ -319,6 +321,7 @@ fn full(tier: Tier) -> Vec<Step> {
         Tier::Drills => vec![
             step("fault catalogue", 90, Xtask("e2e")),
             step("random faults", 20, Xtask("soak --minutes 3 --seed 1")),
+            step("dense faults", 60, Xtask("e2e --dense 300")),
         ],
         Tier::Upgrade => upgrade_steps().to_vec(),
         Tier::CgroupV2 => vec![step("guest kernel", 90, Xtask("cgroup-v2-test"))],
