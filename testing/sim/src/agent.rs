@@ -128,13 +128,6 @@ impl Simulation {
     /// Rejects stale or misaddressed commands and persists the version (R2).
     fn validate_command(&mut self, pending: &PendingCommand) -> Result<(), String> {
         let id = pending.process;
-        let is_recent = matches!(
-            pending.command,
-            AgentCommand::UnblockApplier | AgentCommand::Warm { .. }
-        );
-        if is_recent && self.is_old_agent(id) {
-            return Err("unknown command".to_owned());
-        }
         if !self.owns_volume(id) {
             return Err("the volume is locked by another process".to_owned());
         }

@@ -5,9 +5,10 @@ use crate::world::Simulation;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct AgentConfig {
-    /// A bit for each instance whose agent predates orderly stops, the look-ahead of `Freeze`,
-    /// the flags of `Follow`, `UnblockApplier`, `Warm` and the report of a dying mysqld.
+    /// A bit for each instance with an agent of 0.5.0.
     old_instances: u32,
+    /// Whether the target of a switchover answers the primary's agent.
+    pub(crate) answers_look_ahead: bool,
     /// `terminationGracePeriodSeconds`.
     pub(crate) grace_period_ms: u64,
     /// How long the kernel takes to free a killed primary.
@@ -17,13 +18,9 @@ pub(crate) struct AgentConfig {
 impl AgentConfig {
     pub(crate) const DEFAULT: Self = Self {
         old_instances: 0,
+        answers_look_ahead: true,
         grace_period_ms: 60_000,
         exit_ms: 0,
-    };
-
-    pub(crate) const OLD: Self = Self {
-        old_instances: u32::MAX,
-        ..Self::DEFAULT
     };
 
     /// Uses a separate RNG, which leaves the faults of a seed unchanged.
@@ -43,6 +40,7 @@ impl AgentConfig {
         };
         Self {
             old_instances,
+            answers_look_ahead: old_instances == 0 || rng.bool(),
             exit_ms,
             grace_period_ms: if is_long { 300_000 } else { 60_000 },
         }

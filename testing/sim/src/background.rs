@@ -60,7 +60,7 @@ impl Simulation {
         data.uuid = fresh.unwrap_or(data.uuid);
         data.needs_new_uuid = false;
         let mut server = Server::boot(run, data, now, level);
-        server.activity.warmup = (!self.is_old_agent(id)).then_some(Warmup::Pending);
+        server.activity.warmup = Some(Warmup::Pending);
         if let Some(volume) = self.volume_of(id) {
             server.peers.clone_from(&volume.persisted.peers);
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use katazuke_core::Situation;
 
 /// Events that must occur at least once in a default run.
-pub const REQUIRED_COUNTERS: [&str; 108] = [
+pub const REQUIRED_COUNTERS: [&str; 107] = [
     "acknowledged writes",
     "writes to unblock waiting commits",
     "writes blocked by waiting commits",
@@ -113,7 +113,6 @@ pub const REQUIRED_COUNTERS: [&str; 108] = [
     "failovers from a starting primary",
     "outages ended within the bound",
     "replicas attached with acknowledgements",
-    "acknowledge flags ignored by old agents",
 ];
 
 /// Returns the counter name for a situation.

@@ -12,7 +12,6 @@ use katazuke_core::replication::semisync::attached_ackers;
 use katazuke_core::requests::approval::{self, ApprovalKind};
 use katazuke_core::{Action, Observed, Plan, Situation, judge, plan};
 
-use crate::agent_config::AgentConfig;
 use crate::disk::Volume;
 use crate::event::Event;
 use crate::faults::Fault;
@@ -205,9 +204,9 @@ impl DirectedCluster {
         }
     }
 
-    /// Switches to agents that execute a `Freeze` without checking its target first.
-    pub fn use_old_agents(&mut self) {
-        self.world.agents = AgentConfig::OLD;
+    /// No target answers the look-ahead of a `Freeze`, which then proceeds unchecked.
+    pub fn silence_look_ahead(&mut self) {
+        self.world.agents.answers_look_ahead = false;
     }
 
     pub fn lose_node(&mut self, ordinal: u32) {

@@ -25,7 +25,7 @@ impl Simulation {
 
     pub(crate) fn begin_dying(&mut self, id: usize) -> bool {
         let time = self.agents.exit_ms;
-        if time == 0 || self.is_old_agent(id) {
+        if time == 0 {
             return false;
         }
         let Some((server, data)) = self

@@ -30,14 +30,13 @@ impl Simulation {
         freeze_ms: u64,
     ) -> Outcome {
         let until = self.now + TIMEOUT_MS;
-        let is_old = self.is_old_agent(id);
         let is_last_call = self
             .process(id)
             .is_some_and(|it| it.terminating && !it.keeps_serving);
         let Some((server, data)) = self.server_and_data(id) else {
             return Outcome::Failed;
         };
-        if is_old || server.read_only {
+        if server.read_only {
             return self.begin_freeze(id, AfterFreeze::Answer(reply_to), freeze_ms);
         }
         server.look_ahead = Some(LookAhead {
@@ -89,6 +88,7 @@ impl Simulation {
         let here = NetworkEndpoint::Instance(check.reply_to.ordinal);
         check
             .target
+            .filter(|_| self.agents.answers_look_ahead)
             .filter(|target| self.is_reachable(here, NetworkEndpoint::Instance(*target)))
             .and_then(|target| self.process_of(target))
             .and_then(|id| self.server_and_data(id))

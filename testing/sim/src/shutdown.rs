@@ -17,9 +17,7 @@ impl Simulation {
         if self.is_stopping(id) {
             return Outcome::Done;
         }
-        if !self.is_old_agent(id) {
-            self.end_long_statement(id);
-        }
+        self.end_long_statement(id);
         self.begin_freeze(id, AfterFreeze::Shutdown(reply_to), READ_ONLY_TIMEOUT_MS)
     }
 
@@ -105,9 +103,6 @@ impl Simulation {
 
     /// Persists the proof that a primary stops with no commit waiting, in place of a `notStrict` mark.
     fn record_orderly_stop(&mut self, id: usize) {
-        if self.is_old_agent(id) {
-            return;
-        }
         let Some((server, data)) = self
             .server_and_data(id)
             .filter(|(_, data)| data.source.is_none())

@@ -78,9 +78,6 @@ impl Simulation {
         acknowledge: bool,
         defer_applier: bool,
     ) -> Outcome {
-        let is_ignored = acknowledge && self.is_old_agent(id);
-        let acknowledge = acknowledge && !is_ignored;
-        let defer_applier = defer_applier && !self.is_old_agent(id);
         let now = self.now;
         let Some((server, data)) = self.server_and_data(id) else {
             return Outcome::Failed;
@@ -136,9 +133,6 @@ impl Simulation {
         if acknowledge {
             self.counters
                 .increment("replicas attached with acknowledgements");
-        } else if is_ignored {
-            self.counters
-                .increment("acknowledge flags ignored by old agents");
         }
         self.connect(id);
         Outcome::Done

@@ -50,33 +50,27 @@ impl Simulation {
             .and_then(|it| it.persisted.topology.as_ref());
         let serves =
             |server: &Server| !(server.offline || server.read_only || server.monitor.stalled);
-        !self.is_old_agent(id)
-            && topology.is_some_and(|it| it.instances > 1 || !it.ackers.is_empty())
+        topology.is_some_and(|it| it.instances > 1 || !it.ackers.is_empty())
             && self.process(id).is_some_and(|process| {
                 process.server().is_some_and(serves)
                     && self.now - process.subscribed_at < OPERATOR_RECONNECT_MS
             })
     }
 
-    /// An old agent waits for neither a start, a rollback nor the replicas.
+    /// Waits for a start, a rollback and the replicas.
     fn prepare_shutdown(&mut self, id: usize, elapsed: u64) {
-        if !self.is_old_agent(id) {
-            let Some(server) = self.process(id).and_then(Process::server) else {
-                return;
-            };
-            if server.activity.statement.is_some() {
-                self.end_long_statement(id);
-                return;
+        let Some(server) = self.process(id).and_then(Process::server) else {
+            return;
+        };
+        if server.activity.statement.is_some() {
+            self.end_long_statement(id);
+            return;
+        }
+        if elapsed < REPLICA_TIMEOUT_MS && !server.monitor.stalled && self.is_needed_as_source(id) {
+            if !server.read_only {
+                self.begin_freeze(id, AfterFreeze::Nothing, 2_000);
             }
-            if elapsed < REPLICA_TIMEOUT_MS
-                && !server.monitor.stalled
-                && self.is_needed_as_source(id)
-            {
-                if !server.read_only {
-                    self.begin_freeze(id, AfterFreeze::Nothing, 2_000);
-                }
-                return;
-            }
+            return;
         }
         self.begin_shutdown(id, None);
     }

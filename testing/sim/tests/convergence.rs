@@ -278,7 +278,7 @@ fn blocked_automatic_switchover_retries_once_a_minute() {
 #[test]
 fn switchover_to_stalled_applier_bounds_write_downtime() {
     let mut world = DirectedCluster::healthy(3);
-    world.use_old_agents();
+    world.silence_look_ahead();
     world.stall_appliers(160);
     world.write(5);
     world.fence(Some(0));

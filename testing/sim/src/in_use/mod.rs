@@ -102,7 +102,7 @@ impl Simulation {
 
     /// Reports the server as a clone donor for at least `time` ms.
     pub(crate) fn donate(&mut self, id: usize, time: u64) {
-        let until = (!self.is_old_agent(id)).then_some(self.now + time);
+        let until = Some(self.now + time);
         if let Some(activity) = self.activity(id) {
             activity.donating_until = activity.donating_until.max(until);
         }

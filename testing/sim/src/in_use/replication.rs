@@ -11,7 +11,6 @@ use crate::world::Simulation;
 const RECEIVED_PER_STEP: usize = 2;
 /// How long the applier waits before its agent reports it, or `CatchUp` ends the client sessions.
 const LOCK_WAIT_MS: u64 = 3_000;
-const OLD_AGENT_LOCK_WAIT_MS: u64 = 11_000;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ClientLock {
@@ -36,7 +35,7 @@ impl Simulation {
         let lock = ClientLock {
             since: self.now,
             until: self.now + time,
-            has_readers: self.rng.u32(0..3) == 0 && !self.is_old_agent(id),
+            has_readers: self.rng.u32(0..3) == 0,
             is_reported: false,
         };
         if let Some((server, _)) = self.server_and_data(id)
@@ -50,18 +49,13 @@ impl Simulation {
 
     pub(super) fn advance_client_lock(&mut self, id: usize) {
         let now = self.now;
-        let delay = if self.is_old_agent(id) {
-            OLD_AGENT_LOCK_WAIT_MS
-        } else {
-            LOCK_WAIT_MS
-        };
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
         let lock = &mut server.activity.client_lock;
         lock.take_if(|it| it.until <= now || server.offline || data.source.is_none());
         if let Some(lock) = lock {
-            lock.is_reported = !data.relay.is_empty() && now - lock.since >= delay;
+            lock.is_reported = !data.relay.is_empty() && now - lock.since >= LOCK_WAIT_MS;
         }
     }
 
