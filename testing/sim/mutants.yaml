@@ -8,6 +8,7 @@
 # with differing rows (testing/sim/src/rows). Story 103 adds a shortage of volumes.
 # Story 104 skips the seeds without a demotion (testing/sim/src/standby/demotion.rs).
 # Story 105 skips those without a restore, adoption or correction (testing/sim/src/origin.rs).
+# Story 106 has only signals and shutdowns (testing/sim/src/shutdown_schedule.rs).
 
 - name: cas-off
   rule: R1
@@ -170,7 +171,7 @@
 - name: fenced-before-failover-recorded
   rule: R2
   what: replicas are fenced before the failover is recorded, so a delayed command can reconnect them
-  exhaust: [2, 2, 0, 1, 0]
+  exhaust: [2, 2, 0, 1, 0, 0, 0]
   edits:
     - file: crates/core/src/plan/failover.rs
       find: Some(_) | None => steps.set_record(begin(observed)),
@@ -189,7 +190,7 @@
 - name: frozen-before-switchover-recorded
   rule: so-2
   what: the primary is made read-only and receivers are stopped before the switchover is recorded
-  exhaust: [0, 1, 0, 1, 1]
+  exhaust: [0, 1, 0, 1, 1, 0, 0]
   edits:
     - file: crates/core/src/plan/mod.rs
       find: |
@@ -225,7 +226,7 @@
 - name: receivers-not-stopped
   rule: so-3
   what: a switchover does not wait for the receiver threads to stop
-  exhaust: [1, 0, 0, 1, 1]
+  exhaust: [1, 0, 0, 1, 1, 0, 0]
   edits:
     - file: crates/core/src/plan/switchover.rs
       find: let fenced = Fenced::proven_by(observed, transition.since).ok()?;
@@ -251,7 +252,7 @@
 - name: read-before-fence
   rule: fo-2
   what: a replica counts as fenced once it confirms the version, even if its state was read earlier
-  exhaust: [1, 0, 1, 1, 0]
+  exhaust: [1, 0, 1, 1, 0, 0, 0]
   edits:
     - file: crates/core/src/replication/semisync/mod.rs
       find: |
@@ -267,7 +268,7 @@
 - name: connecting-is-stopped
   rule: fo-1
   what: a connecting receiver thread is left running and treated as stopped
-  exhaust: [2, 1, 0, 1, 0]
+  exhaust: [2, 1, 0, 1, 0, 0, 0]
   edits:
     - file: crates/core/src/replication/semisync/mod.rs
       find: "if replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
@@ -283,7 +284,7 @@
 - name: fencing-quorum-too-small-model-checked
   rule: fo-2
   what: failover fences one semi-sync replica too few
-  exhaust: [2, 0, 0, 1, 0]
+  exhaust: [2, 0, 0, 1, 0, 0, 0]
   edits:
     - file: crates/core/src/replication/semisync/mod.rs
       find: (k, ackers) => Some(ackers - k + 1),
@@ -292,7 +293,7 @@
 - name: incarnation-ignored-model-checked
   rule: fo-2
   what: a semi-sync replica that lost its page cache still counts toward a lossless failover
-  exhaust: [2, 0, 0, 1, 0]
+  exhaust: [2, 0, 0, 1, 0, 0, 0]
   edits:
     - file: crates/core/src/replication/semisync/mod.rs
       find: if member.retains_acked_data(&agent.incarnation, level) {
@@ -418,7 +419,7 @@
 - name: attached-with-acks-on
   rule: R3, section 4
   what: a joining replica acknowledges before it is added to the HA record
-  exhaust: [1, 0, 0, 0, 0]
+  exhaust: [1, 0, 0, 0, 0, 0, 0]
   edits:
     - file: testing/sim/src/model_check/commands.rs
       find: |
@@ -1089,8 +1090,8 @@
   breaks: [I1, I4, I5]
   edits:
     - file: testing/sim/src/shutdown.rs
-      find: let time = self.shutdown_time().or(exit_time);
-      put: let time = self.shutdown_time().or(exit_time); self.begin_dying(id);
+      find: let closed_after = self.agents.closing_ms;
+      put: let closed_after = self.agents.closing_ms; self.begin_dying(id);
 
 - name: exit-after-shutdown
   rule: fo-0 (fact 5)
@@ -1103,6 +1104,96 @@
     - file: crates/core/src/replication/primary_health.rs
       find: "&& !last.not_strict.contains(&epoch)"
       put: "&& epoch.0 > 0"
+
+- name: guard-off-mark-cleared
+  rule: section 13, fo-5
+  what: a signal begins a shutdown, and its mark is cleared on a report from before it
+  replicas: 3
+  story: 29
+  seeds: 200
+  breaks: [I1]
+  edits:
+    - file: testing/sim/src/signals.rs
+      find: let has_guard = !self.is_old_agent(id);
+      put: let has_guard = false;
+    - file: crates/core/src/plan/primary.rs
+      find: "&& server.as_of_version >= record.version && attached_ackers"
+      put: "&& attached_ackers"
+
+- name: guard-off-kill-overtakes-mark
+  rule: section 13 (fact 5)
+  what: a signal begins a shutdown, and the container is killed before the agent marks it
+  replicas: 3
+  story: 30
+  seeds: 200
+  breaks: [I1]
+  edits:
+    - file: testing/sim/src/signals.rs
+      find: let has_guard = !self.is_old_agent(id);
+      put: let has_guard = false;
+
+- name: guard-off-all-nodes-shut-down
+  rule: section 13 (fact 5)
+  what: the shutdown of all nodes begins one of mysqld, and no operator sees its mark
+  replicas: 3
+  acknowledge: Fsynced
+  story: 31
+  seeds: 200
+  breaks: [I1]
+  edits:
+    - file: testing/sim/src/signals.rs
+      find: let has_guard = !self.is_old_agent(id);
+      put: let has_guard = false;
+
+- name: guard-off
+  rule: section 13 (fact 5)
+  what: a signal begins a shutdown, in the seeds as they are
+  seeds: 300
+  breaks: [I1, I4]
+  edits:
+    - file: testing/sim/src/signals.rs
+      find: let has_guard = !self.is_old_agent(id);
+      put: let has_guard = false;
+
+- name: guard-off-model-checked
+  rule: section 13 (fact 5)
+  what: a signal begins a shutdown
+  exhaust: [1, 0, 0, 1, 0, 1, 0]
+  edits:
+    - file: testing/sim/src/model_check/shutdown.rs
+      find: then.nodes[at].terminating = true;
+      put: then.required |= then.begin_shutdown(at);
+
+- name: mark-cleared-under-an-old-agent
+  rule: fo-5
+  what: the mark of an agent of 0.5.0 is cleared on a report from before its shutdown
+  replicas: 3
+  story: 32
+  seeds: 200
+  breaks: [I1]
+  edits:
+    - file: crates/core/src/plan/primary.rs
+      find: "&& server.as_of_version >= record.version && attached_ackers"
+      put: "&& attached_ackers"
+
+- name: mark-cleared-on-an-old-report
+  rule: fo-5
+  what: a mark is cleared on a report that is older than it, in the seeds as they are
+  seeds: 2000
+  breaks: [I1, I4]
+  edits:
+    - file: crates/core/src/plan/primary.rs
+      find: "&& server.as_of_version >= record.version && attached_ackers"
+      put: "&& attached_ackers"
+
+- name: mark-cleared-model-checked
+  rule: fo-5
+  what: a mark is cleared on a report that is older than it
+  exhaust: [1, 0, 0, 1, 0, 0, 1]
+  edits:
+    - file: crates/core/src/plan/primary.rs
+      find: "&& server.as_of_version >= record.version && attached_ackers"
+      put: "&& attached_ackers"
 
 - name: applier-deferred-for-good
   rule: so-5

@@ -199,6 +199,7 @@ impl Simulation {
         if self.is_suspended(id) {
             return;
         }
+        self.notice_skipped_acks(id);
         let now = self.now;
         let Some(applied_version) = self.process(id).map(|process| process.applied_version) else {
             return;

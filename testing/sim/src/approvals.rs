@@ -145,6 +145,9 @@ impl Simulation {
         self.acknowledged = self.acknowledged.subtract(gone);
         self.unacknowledged_commits = self.unacknowledged_commits.subtract(gone);
         self.read = self.read.subtract(gone);
+        let commits = &mut self.unreplicated;
+        commits.required = commits.required.subtract(gone);
+        commits.unprevented = commits.unprevented.subtract(gone);
     }
 }
 

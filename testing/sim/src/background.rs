@@ -108,6 +108,9 @@ impl Simulation {
     }
 
     fn run_poll_stage(&mut self, id: usize, stage: u8) {
+        if stage == 0 {
+            self.notice_skipped_acks(id);
+        }
         let now = self.now;
         let Some(process) = self.process_mut(id) else {
             return;
@@ -421,6 +424,7 @@ impl Simulation {
         };
         let uuid = data.uuid;
         let k = server.k.unwrap_or(0) as usize;
+        let is_overridden = server.semi_sync_overridden;
         let released = server.release();
         if released.is_empty() {
             return;
@@ -440,6 +444,9 @@ impl Simulation {
             match waiting.writer {
                 CommitOrigin::Client | CommitOrigin::Account | CommitOrigin::Nudge => {
                     self.check_commit(id, uuid, waiting.tx, proved);
+                    if is_overridden {
+                        self.record_unprevented(waiting.tx);
+                    }
                 }
                 // No client waits for these on this server.
                 CommitOrigin::Applier | CommitOrigin::Empty => {}

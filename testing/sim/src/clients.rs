@@ -92,6 +92,7 @@ impl Simulation {
         // An administrator who disables semi-sync accepts that reads may be lost.
         if !server.offline && !server.read_only && !server.semi_sync_overridden {
             let rows = server.executed(data).subtract(&self.no_ops);
+            let rows = rows.subtract(&self.unreplicated.unprevented);
             self.read = self.read.union(&rows);
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use katazuke_core::Situation;
 
 /// Events that must occur at least once in a default run.
-pub const REQUIRED_COUNTERS: [&str; 107] = [
+pub const REQUIRED_COUNTERS: [&str; 114] = [
     "acknowledged writes",
     "writes to unblock waiting commits",
     "writes blocked by waiting commits",
@@ -64,6 +64,13 @@ pub const REQUIRED_COUNTERS: [&str; 107] = [
     "failovers from a dying primary",
     "appliers deferred",
     "commits without acknowledgement",
+    "commits acknowledged externally",
+    "marks cleared",
+    "signals passed to the agent",
+    "shutdowns without a guard",
+    "shutdowns interrupted by a kill",
+    "agents that exited in a lasting Pod",
+    "nodes shut down",
     "mysqld killed",
     "power lost",
     "unsynced relay logs lost",

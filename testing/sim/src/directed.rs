@@ -12,6 +12,7 @@ use katazuke_core::replication::semisync::attached_ackers;
 use katazuke_core::requests::approval::{self, ApprovalKind};
 use katazuke_core::{Action, Observed, Plan, Situation, judge, plan};
 
+use crate::agent_config::AgentConfig;
 use crate::disk::Volume;
 use crate::event::Event;
 use crate::faults::Fault;
@@ -38,13 +39,18 @@ pub struct DirectedCluster {
 impl DirectedCluster {
     /// Creates a cluster and runs it until it is Healthy.
     pub fn healthy(replicas: u32) -> Self {
+        Self::healthy_at(replicas, DurabilityLevel::Received)
+    }
+
+    pub fn healthy_at(replicas: u32, acknowledge: DurabilityLevel) -> Self {
         let config = ClusterConfig {
             replicas,
-            acknowledge: DurabilityLevel::Received,
+            acknowledge,
             when_short: ReplicaShortagePolicy::Block,
             reads: ReadPolicy::Available,
         };
         let mut world = Simulation::new(1, config, true);
+        world.agents = AgentConfig::TYPICAL;
         world.is_network_reliable = true;
         world.writing = false;
         world.faults_until = FOREVER_MS;
@@ -211,6 +217,17 @@ impl DirectedCluster {
 
     pub fn lose_node(&mut self, ordinal: u32) {
         self.world.power_off_node(Ordinal(ordinal), FOREVER_MS);
+    }
+
+    /// Sends SIGTERM to all processes, and cuts the power 4 s later.
+    pub fn shut_down_node(&mut self, ordinal: u32) {
+        self.world
+            .shut_down_node(Ordinal(ordinal), 4_000, FOREVER_MS);
+    }
+
+    pub fn stop_operators(&mut self, seconds: u64) {
+        self.world
+            .inject_fault(Fault::OperatorsDie(seconds * 1_000));
     }
 
     pub fn return_node(&mut self, ordinal: u32) {

@@ -3,7 +3,7 @@
 use gtid::GtidSet;
 use katazuke_core::Action;
 use katazuke_core::observed::{Agent, RollbackMarker};
-use katazuke_core::record::{Epoch, Ordinal, Version};
+use katazuke_core::record::{Ordinal, Version};
 
 use crate::agent::PendingCommand;
 use crate::autonomous::PeerEvent;
@@ -119,9 +119,11 @@ pub(crate) enum Event {
 pub(crate) enum DeferredStep {
     /// The receiver of this mysqld has stopped.
     Fenced { run: u64 },
-    /// The agent detects the exit of a mysqld that accepted writes in this epoch.
-    RecordExit { epoch: Epoch },
-    /// This mysqld completes a slow shutdown, or is reaped.
+    /// An agent without a guard finds the start of a shutdown in the error log.
+    NoticeShutdown,
+    /// This mysqld has ended its sessions, and writes the Stop event.
+    BinlogClosed { run: u64 },
+    /// This mysqld completes its shutdown, or is reaped.
     Exited { run: u64 },
     /// The agent checks the target of a `Freeze` again.
     LookAhead,
@@ -229,7 +231,8 @@ impl Simulation {
             DeferredStep::Exited { run } => self.finish_shutdown(process, run),
             DeferredStep::LookAhead => self.advance_look_ahead(process),
             DeferredStep::Fenced { run } => self.finish_fence(process, run),
-            DeferredStep::RecordExit { epoch } => self.report_shutdown(process, epoch),
+            DeferredStep::NoticeShutdown => self.report_shutdown(process),
+            DeferredStep::BinlogClosed { run } => self.close_binlog(process, run),
         }
     }
 }

@@ -4,10 +4,12 @@
 use katazuke_core::observed::{ReadPolicy, ReplicaShortagePolicy};
 use katazuke_core::record::{DurabilityLevel, Ordinal};
 
+use crate::agent_config::AgentConfig;
 use crate::event::Event;
 use crate::explore::Report;
 use crate::faults::{Direction, Fault};
 use crate::run::{RunOutcome, bootstrap, run_faults_and_recovery};
+use crate::signals::Recipient;
 use crate::world::{ClusterConfig, Simulation};
 
 /// The second fault occurs immediately, within a pass, during fencing, while writes are being
@@ -38,7 +40,12 @@ fn candidate_faults() -> Vec<Fault> {
             Fault::Isolate(victim, Direction::From, FAULT_DURATION_MS),
             Fault::CutFromOperators(victim, Direction::Both, FAULT_DURATION_MS),
             Fault::Freeze(victim, FAULT_DURATION_MS),
-            Fault::Sigterm(victim),
+            Fault::Signal(victim, Recipient::Mysqld),
+            Fault::NodeShutsDown {
+                victim,
+                grace_ms: 1_000,
+                away_ms: FAULT_DURATION_MS,
+            },
         ]);
     }
     candidates
@@ -73,6 +80,7 @@ fn run_shard(part: u64, threads: u64) -> Report {
         reads: ReadPolicy::Available,
     };
     let mut healthy = Simulation::new(1, setting, false);
+    healthy.agents = AgentConfig::TYPICAL;
     healthy.states = Some(std::collections::BTreeSet::new());
     if !bootstrap(&mut healthy) {
         report.violated.push((

@@ -6,6 +6,8 @@ use crate::event::Event;
 use crate::faults::{Direction, Fault};
 use crate::in_use::Profile;
 use crate::run::RunConfig;
+use crate::shutdown_schedule::{SHUTDOWN_STORY, has_shutdowns};
+use crate::signals::Recipient;
 use crate::world::{REPLICAS_MAX, Simulation};
 
 impl Simulation {
@@ -30,12 +32,18 @@ impl Simulation {
             self.api.provisioning.shortage = crate::provisioning::Shortage::of(case);
             return self.row_faults(length);
         }
+        if case.story == Some(SHUTDOWN_STORY) {
+            return self.shutdown_faults(length, case.seed);
+        }
         let profile = Profile::of(case);
         let mut drawn = self.generate_work(profile);
         if profile.checks_availability() {
             return drawn;
         }
         drawn.extend(self.random_faults(length, case.story));
+        if case.story.is_none() && has_shutdowns(case.seed) {
+            drawn.extend(self.shutdown_faults(length, case.seed));
+        }
         self.schedule_approvals(length, case.seed);
         if case.story.is_none() && case.seed % 8 == 6 {
             self.schedule_manual_fences(length, case.seed);
@@ -180,7 +188,7 @@ impl Simulation {
             64..69 => Fault::CutFromOperators(victim, direction, time),
             69..75 => Fault::Freeze(victim, time),
             75..79 => Fault::StallApplier(any, time),
-            79..82 => Fault::Sigterm(victim),
+            79..82 => Fault::Signal(victim, Recipient::Mysqld),
             82..86 => Fault::OperatorDies(operator, time.min(9_000)),
             86 => Fault::OperatorsDie(time + 12_000),
             87..91 => Fault::OperatorPauses(operator, time),

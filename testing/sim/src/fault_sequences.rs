@@ -5,11 +5,17 @@ use katazuke_core::record::Ordinal;
 
 use crate::faults::{Direction, Fault};
 use crate::in_use::Work;
+use crate::shutdown::NOTICE_MS_MAX;
+use crate::signals::Recipient;
 use crate::world::Simulation;
 
 /// Seeds choose among this many sequences. Later ones run only on request, so that existing seeds
 /// stay reproducible.
 pub(crate) const RANDOM_SEQUENCE_COUNT: u32 = 17;
+/// On request, these sequences run with agents of 0.5.0, under which a signal begins a shutdown.
+pub(crate) const UNGUARDED_SEQUENCES: [u32; 5] = [0, 8, 27, 28, 32];
+/// These run only with current agents.
+pub(crate) const GUARDED_SEQUENCES: [u32; 3] = [29, 30, 31];
 
 impl Simulation {
     /// Returns the faults of a sequence, starting at `at`.
@@ -21,7 +27,7 @@ impl Simulation {
             // Unreported commits without acknowledgement, then a failover (fact 5).
             0 => vec![
                 (0, Fault::Isolate(None, Direction::Both, time)),
-                (1_500, Fault::Sigterm(Some(primary))),
+                (1_500, Fault::Signal(Some(primary), Recipient::Mysqld)),
                 (200, Fault::NodeDies(Some(primary), time)),
             ],
             // Unacknowledged transactions exist only in relay logs on the old primary's side of a
@@ -101,7 +107,7 @@ impl Simulation {
             // Commits without acknowledgement while no agent is alive to record them.
             8 => vec![
                 (0, Fault::Isolate(Some(primary), Direction::Both, time)),
-                (1_500, Fault::Sigterm(Some(primary))),
+                (1_500, Fault::Signal(Some(primary), Recipient::Mysqld)),
                 (0, Fault::KillAgent(Some(primary))),
                 (delay * 20, Fault::KillMysqld(Some(primary))),
             ],
@@ -148,7 +154,7 @@ impl Simulation {
                     Fault::CutFromOperators(Some(other), Direction::Both, 36_000),
                 ),
             ],
-            17..=28 => self.mutant_sequence(number, primary),
+            17..=32 => self.mutant_sequence(number, primary),
             // A former leader acts late.
             _ => vec![
                 (0, Fault::OperatorPauses(0, time)),
@@ -166,6 +172,11 @@ impl Simulation {
         let time = self.random_between(15_000, 30_000);
         let delay = self.random_between(400, 3_000);
         let cut = |of: Ordinal| Fault::CutLink(Some(of), primary, Direction::Both, time);
+        let shut_down = |of: Ordinal, away_ms: u64| Fault::NodeShutsDown {
+            victim: Some(of),
+            grace_ms: 4_000,
+            away_ms,
+        };
         match number {
             // The only replica with an acknowledged transaction has not applied it.
             17 => vec![
@@ -236,7 +247,7 @@ impl Simulation {
             27 => vec![
                 (0, cut(one)),
                 (0, cut(other)),
-                (delay, Fault::Sigterm(Some(primary))),
+                (delay, Fault::Signal(Some(primary), Recipient::Mysqld)),
                 (
                     0,
                     Fault::CutFromOperators(Some(primary), Direction::Both, time),
@@ -246,8 +257,29 @@ impl Simulation {
             28 => vec![
                 (0, cut(one)),
                 (0, cut(other)),
-                (delay, Fault::Sigterm(Some(primary))),
-                (10, Fault::KillAgent(Some(primary))),
+                (delay, Fault::Signal(Some(primary), Recipient::Mysqld)),
+                (NOTICE_MS_MAX + 10, Fault::KillAgent(Some(primary))),
+            ],
+            // mysqld is signaled before any report shows its waiting commit, and killed a second later.
+            29 | 32 => vec![
+                (0, cut(one)),
+                (0, cut(other)),
+                (100, Fault::Signal(Some(primary), Recipient::Mysqld)),
+                (1_000, Fault::KillAgent(Some(primary))),
+            ],
+            // The kill overtakes the agent's reaction to the signal.
+            30 => vec![
+                (0, cut(one)),
+                (0, cut(other)),
+                (delay, Fault::Signal(Some(primary), Recipient::Mysqld)),
+                (0, Fault::KillAgent(Some(primary))),
+            ],
+            // All nodes shut down without an operator. The primary's is the last, also to return.
+            31 => vec![
+                (0, Fault::OperatorsDie(8_000)),
+                (0, shut_down(one, 4_000)),
+                (0, shut_down(other, 4_000)),
+                (delay / 3, shut_down(primary, 15_000 + time)),
             ],
             // The primary is cut off while k is being raised.
             _ => vec![

@@ -9,6 +9,7 @@ use crate::disk::{AgentRecord, VolumeContent};
 use crate::event::Event;
 use crate::in_use::Work;
 use crate::routing::Webhook;
+use crate::signals::Recipient;
 use crate::world::{NetworkEndpoint, REPLICAS_MAX, Simulation};
 
 /// A fault or user action. A `None` target means the primary at injection time.
@@ -31,7 +32,16 @@ pub(crate) enum Fault {
     StartsFail(Option<Ordinal>, u64),
     StallApplier(Ordinal, u64),
     FillDisk(Option<Ordinal>, u64),
-    Sigterm(Option<Ordinal>),
+    /// SIGTERM from outside the container.
+    Signal(Option<Ordinal>, Recipient),
+    /// SIGTERM to all processes. The power is cut after `grace_ms`, for `away_ms`.
+    NodeShutsDown {
+        victim: Option<Ordinal>,
+        grace_ms: u64,
+        away_ms: u64,
+    },
+    /// A replica outside the cluster acknowledges the waiting commits.
+    ExternalAck(Option<Ordinal>),
     /// An administrator sets `rpl_semi_sync_source_enabled=OFF`.
     SemiSyncOff(Option<Ordinal>),
     OperatorDies(usize, u64),
@@ -127,10 +137,22 @@ impl Simulation {
                 let victim = self.resolve_target(victim);
                 self.fill_disk(victim, time);
             }
-            Fault::Sigterm(victim) => {
+            Fault::Signal(victim, recipient) => {
+                let victim = self.resolve_target(victim);
+                self.signal(victim, recipient);
+            }
+            Fault::NodeShutsDown {
+                victim,
+                grace_ms,
+                away_ms,
+            } => {
+                let victim = self.resolve_target(victim);
+                self.shut_down_node(victim, grace_ms, away_ms);
+            }
+            Fault::ExternalAck(victim) => {
                 let victim = self.resolve_target(victim);
                 if let Some(id) = self.process_of(victim).filter(|id| !self.is_suspended(*id)) {
-                    self.shut_down(id);
+                    self.acknowledge_externally(id);
                 }
             }
             Fault::SemiSyncOff(victim) => {
@@ -232,7 +254,9 @@ impl Simulation {
             | Fault::PurgeBinlogs
             | Fault::Rows(_)
             | Fault::Work(_)
-            | Fault::Sigterm(_) => {}
+            | Fault::ExternalAck(_)
+            | Fault::NodeShutsDown { .. }
+            | Fault::Signal(..) => {}
         }
     }
 
@@ -321,15 +345,7 @@ impl Simulation {
             return;
         };
         pod.killed = is_reported;
-        let uid = pod.uid.clone();
-        let time = self.random_between(300, 3_000);
-        self.schedule(
-            time,
-            Event::ContainerStarts {
-                ordinal: victim,
-                uid,
-            },
-        );
+        self.restart_container(victim);
     }
 
     fn power_off_all_nodes(&mut self, time: u64) {

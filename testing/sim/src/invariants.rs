@@ -2,9 +2,11 @@
 //! violated, and cheap ones after every event. A violation ends the run.
 //!
 //! - I1: A server has every acknowledged write when it becomes writable and at the end of the run.
+//!   That includes the commits that `crate::unreplicated` requires.
 //! - I2: Only the recorded primary acknowledges writes outside the watermark.
 //! - I3: No row read on a writable primary disappears.
-//! - I4: No command discards a transaction whose commit returned success.
+//! - I4: No command discards a transaction whose commit returned success, unless a kill overtook
+//!   its `notStrict` mark.
 //! - I5: Every acknowledged write is in the watermark or on at least k semi-sync replicas. When the
 //!   primary changes, it is on all of the new semi-sync replicas (fo-5).
 //! - I6: The HA record version increases by one. The epoch and watermark never decrease.
@@ -91,7 +93,8 @@ impl Simulation {
         };
         let executed = server.executed(data);
         let uuid = data.uuid;
-        let lost = self.acknowledged.subtract(&executed);
+        let required = self.acknowledged.union(&self.unreplicated.required);
+        let lost = required.subtract(&executed);
         let vanished = self.read.subtract(&executed);
         self.trace(|| {
             format!(
@@ -167,7 +170,7 @@ impl Simulation {
 
     /// Called when a command discards the transactions outside `kept`.
     pub(crate) fn check_discard(&mut self, id: usize, received: &GtidSet, kept: &GtidSet) {
-        let confirmed = self.acknowledged.union(&self.unacknowledged_commits);
+        let confirmed = self.confirmed_commits();
         let source = self.source.as_ref().filter(|_| self.api.record.standby);
         let mut elsewhere = source.map(|it| it.committed.clone()).unwrap_or_default();
         if let Some(peer) = &self.peer_cluster
@@ -270,6 +273,7 @@ impl Simulation {
             );
         }
         self.check_role_change(&now, next);
+        self.track_recorded_mark(&now, next);
         self.count_record_change(&now, next);
         self.count_routine_use(&now, next);
         self.count_failover_start(next);

@@ -53,10 +53,12 @@ impl Simulation {
         }
         let generation = pod.generation;
         let former = pod.process.and_then(|process| self.processes.get(process));
+        let boots = self.nodes.get(ordinal.0 as usize).map(|node| node.boots);
         let token = former
+            .filter(|process| Some(process.boot) == boots)
             .map(|process| process.incarnation.clone())
             .filter(|_| !new);
-        if !self.is_node_up(ordinal) || (pod.unschedulable && self.is_cordoned(ordinal)) {
+        if !self.runs_containers(ordinal) || (pod.unschedulable && self.is_cordoned(ordinal)) {
             let uid = uid.to_owned();
             let time = 500;
             self.schedule(time, Event::PodStarts { ordinal, uid });
@@ -101,8 +103,33 @@ impl Simulation {
         }
     }
 
+    /// The agent exits after SIGTERM. Unless its Pod is being deleted, the container is restarted.
+    pub(crate) fn exit_container(&mut self, id: usize) {
+        let ordinal = self.processes[id].ordinal;
+        let pod = self.api.pods.get(&ordinal);
+        if !pod.is_some_and(|pod| pod.process == Some(id) && !pod.deleting) {
+            self.finish_pod_deletion(id);
+            return;
+        }
+        self.counters
+            .increment("agents that exited in a lasting Pod");
+        self.trace(|| format!("the agent of shop-{ordinal} exited"));
+        self.kill_mysqld(id);
+        self.publish_state(id);
+        self.close_streams(id);
+        self.kill_process(id);
+        self.restart_container(ordinal);
+    }
+
+    pub(crate) fn restart_container(&mut self, ordinal: Ordinal) {
+        if let Some(uid) = self.api.pods.get(&ordinal).map(|pod| pod.uid.clone()) {
+            let time = self.random_between(300, 3_000);
+            self.schedule(time, Event::ContainerStarts { ordinal, uid });
+        }
+    }
+
     /// Removes the Pod object after the agent exits.
-    pub(crate) fn finish_pod_deletion(&mut self, id: usize) {
+    fn finish_pod_deletion(&mut self, id: usize) {
         let Some(process) = self.process(id) else {
             return;
         };
@@ -173,6 +200,7 @@ impl Simulation {
         }
         if let Some(node) = self.nodes.get_mut(ordinal.0 as usize) {
             node.up = false;
+            node.is_shutting_down = false;
             node.boots += 1;
         }
         self.schedule(for_milliseconds, Event::NodeReturns(ordinal));

@@ -49,12 +49,15 @@ mod search;
 mod semisync_monitor;
 mod shrink;
 mod shutdown;
+mod shutdown_schedule;
+mod signals;
 mod sql_commands;
 mod stalls;
 mod standby;
 mod state_stream;
 mod storage_faults;
 mod termination;
+mod unreplicated;
 mod world;
 
 pub use catalogue::{Scenario, ScenarioReport, UNMODELED_FAULTS, UnmodeledFault, scenarios};

@@ -114,6 +114,8 @@ pub(crate) struct Server {
     pub(crate) serving: Option<Epoch>,
     /// Semi-sync was disabled manually, which is not an invariant violation.
     pub(crate) semi_sync_overridden: bool,
+    /// A replica outside the cluster acknowledges, and the agent has not noticed it yet.
+    pub(crate) has_external_acker: bool,
     pub(crate) activity: Activity,
     pub(crate) look_ahead: Option<LookAhead>,
     pub(crate) freezing: Option<PendingFreeze>,
@@ -160,6 +162,7 @@ impl Server {
             lag_seconds: 0,
             serving: None,
             semi_sync_overridden: false,
+            has_external_acker: false,
             activity: Activity::default(),
             look_ahead: None,
             freezing: None,
@@ -308,7 +311,7 @@ pub(crate) enum Mysqld {
         run: u64,
     },
     Running(Box<Server>),
-    /// mysqld no longer responds. InnoDB is flushing, or the kernel is freeing the process.
+    /// mysqld no longer responds. It is shutting down, or the kernel is freeing the process.
     Stopping {
         run: u64,
     },
@@ -329,6 +332,8 @@ pub(crate) struct Process {
     pub(crate) generation: u32,
     pub(crate) pod: String,
     pub(crate) incarnation: String,
+    /// The boot of its node.
+    pub(crate) boot: u64,
     pub(crate) alive: bool,
     pub(crate) terminating: bool,
     /// A terminating primary has time left to wait for a current target.
@@ -357,6 +362,8 @@ pub(crate) struct Process {
     pub(crate) has_lost_frame: [bool; 2],
     /// The waiting commits that a shutdown of the latest mysqld confirmed.
     pub(crate) confirmed_at_shutdown: GtidSet,
+    /// The epoch in which mysqld was serving when its current shutdown began.
+    pub(crate) unproven_shutdown: Option<Epoch>,
     /// The agent lived to record that shutdown.
     pub(crate) knows_of_shutdown: bool,
     /// When the operator leader last read its state stream.

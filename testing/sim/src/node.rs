@@ -10,6 +10,8 @@ use crate::world::Simulation;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Node {
     pub(crate) up: bool,
+    /// Its processes have received SIGTERM, and its kubelet has stopped.
+    pub(crate) is_shutting_down: bool,
     pub(crate) boots: u64,
     /// mysqld fails to start on this node before this time.
     pub(crate) starts_from: u64,
@@ -20,6 +22,7 @@ pub(crate) struct Node {
 impl Node {
     pub(crate) const UP: Self = Self {
         up: true,
+        is_shutting_down: false,
         boots: 1,
         starts_from: 0,
         cordoned_until: 0,

@@ -167,9 +167,10 @@ fn simulate(case: &RunConfig) -> RunOutcome {
     let seed = case.seed;
     let mut world = Simulation::new(seed, cluster_config(case), case.traced);
     let profile = Profile::of(case);
-    if case.scenario.is_none() {
-        world.agents = AgentConfig::random(seed, profile);
-    }
+    world.agents = match case.scenario {
+        Some(_) => AgentConfig::TYPICAL,
+        None => AgentConfig::random(case),
+    };
     if case.scenario.is_none() && case.story.is_none() {
         world.add_source(seed);
     }

@@ -3,13 +3,15 @@
 use katazuke_core::observed::SourceState;
 
 use crate::agent::{Outcome, ReplyTarget};
-use crate::disk::gtid_set;
+use crate::disk::{Volume, gtid_set};
 use crate::event::{DeferredStep, Event};
-use crate::mysqld::{AfterFreeze, CommitOrigin, Mysqld, PendingFreeze};
+use crate::mysqld::{AfterFreeze, Mysqld, PendingFreeze};
 use crate::standby;
 use crate::world::Simulation;
 
 const READ_ONLY_TIMEOUT_MS: u64 = 5_000;
+/// How long an agent without a guard needs to mark a shutdown.
+pub(crate) const NOTICE_MS_MAX: u64 = 60;
 
 impl Simulation {
     /// Shuts mysqld down cleanly once it is read-only, or kills it after a timeout.
@@ -122,10 +124,26 @@ impl Simulation {
         self.refresh_state(id);
     }
 
-    pub(crate) fn finish_shutdown(&mut self, id: usize, run: u64) {
+    fn is_run_stopping(&self, id: usize, run: u64) -> bool {
         let mysqld = self.process(id).map(|process| &process.mysqld);
-        if matches!(mysqld, Some(Mysqld::Stopping { run: other }) if *other == run) {
-            if !self.is_dying(id) {
+        matches!(mysqld, Some(Mysqld::Stopping { run: other }) if *other == run)
+    }
+
+    pub(crate) fn close_binlog(&mut self, id: usize, run: u64) {
+        if !self.is_run_stopping(id, run) {
+            return;
+        }
+        let data = self.volume_of_mut(id).and_then(Volume::data_mut);
+        if let Some(file) = data.and_then(|data| data.files.last_mut()) {
+            file.stopped = true;
+            file.in_use = false;
+        }
+        self.record_evidence(id);
+    }
+
+    pub(crate) fn finish_shutdown(&mut self, id: usize, run: u64) {
+        if self.is_run_stopping(id, run) {
+            if !self.is_dying(id) && self.workload.is_some() {
                 self.counters.increment("slow shutdowns");
             }
             self.kill_mysqld(id);
@@ -133,43 +151,51 @@ impl Simulation {
         }
     }
 
-    /// Models SIGTERM: waiting commits return success (fact 5) and a Stop event is written.
-    pub(crate) fn shut_down(&mut self, id: usize) {
-        let Some((server, data)) = self.server_and_data(id) else {
+    /// Called before a container is killed, whose agent then cannot mark the shutdown.
+    pub(crate) fn interrupt_shutdown(&mut self, id: usize) {
+        let Some(process) = self.process_mut(id) else {
             return;
         };
-        let uuid = data.uuid;
+        let is_unmarked = process.unproven_shutdown.take().is_some() && !process.knows_of_shutdown;
+        let Mysqld::Stopping { run } = process.mysqld else {
+            return;
+        };
+        // With an agent of 0.5.0, a kill before both the mark and the Stop event is a known loss.
+        if is_unmarked && self.is_old_agent(id) {
+            self.close_binlog(id, run);
+        } else if !self.is_dying(id) {
+            self.counters.increment("shutdowns interrupted by a kill");
+        }
+    }
+
+    /// Begins mysqld's shutdown. Waiting commits return success at once (fact 5), the Stop event is
+    /// written later, and the agent repeats its last report until the exit.
+    pub(crate) fn shut_down(&mut self, id: usize) {
+        let Some((server, _)) = self.server_and_data(id) else {
+            return;
+        };
         let serving = server.serving;
         let run = server.run;
-        let waiting: Vec<_> = server.waiting.drain(..).collect();
-        if let Some(file) = data.files.last_mut() {
-            file.stopped = true;
-            file.in_use = false;
-        }
+        let waiting = std::mem::take(&mut server.waiting);
         self.processes[id].confirmed_at_shutdown = gtid_set(waiting.iter().map(|it| it.tx));
-        for waiting in waiting {
-            match waiting.writer {
-                CommitOrigin::Client | CommitOrigin::Account | CommitOrigin::Nudge => {
-                    self.check_commit(id, uuid, waiting.tx, false);
-                }
-                CommitOrigin::Applier | CommitOrigin::Empty => {}
-            }
-        }
+        self.processes[id].unproven_shutdown = serving;
+        self.confirm_at_shutdown(id, &waiting);
         // The process takes as long to free as a killed one, but is not reported as dying.
-        let exit_time = Some(self.agents.exit_ms).filter(|it| *it > 0 && serving.is_some());
-        let time = self.shutdown_time().or(exit_time);
-        if let (Some(time), Some(process)) = (time, self.process_mut(id)) {
-            process.mysqld = Mysqld::Stopping { run };
-            self.schedule(time, Event::DeferredStep(id, DeferredStep::Exited { run }));
-        } else {
+        let exit_time = Some(self.agents.exit_ms).filter(|_| serving.is_some());
+        let closed_after = self.agents.closing_ms;
+        let time = closed_after + self.shutdown_time().or(exit_time).unwrap_or(0);
+        self.processes[id].mysqld = Mysqld::Stopping { run };
+        if time == 0 {
+            self.close_binlog(id, run);
             self.kill_mysqld(id);
+            return;
         }
-        if let Some(epoch) = serving {
-            let time = self.random_between(0, 4);
-            self.schedule(
-                time,
-                Event::DeferredStep(id, DeferredStep::RecordExit { epoch }),
-            );
+        let closed = DeferredStep::BinlogClosed { run };
+        self.schedule(closed_after, Event::DeferredStep(id, closed));
+        self.schedule(time, Event::DeferredStep(id, DeferredStep::Exited { run }));
+        if serving.is_some() {
+            let time = self.random_between(1, NOTICE_MS_MAX);
+            self.schedule(time, Event::DeferredStep(id, DeferredStep::NoticeShutdown));
         }
     }
 }

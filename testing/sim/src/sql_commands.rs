@@ -180,6 +180,7 @@ impl Simulation {
     }
 
     pub(crate) fn set_semi_sync(&mut self, id: usize, k: u32) -> Outcome {
+        self.notice_skipped_acks(id);
         let Some((server, _)) = self.server_and_data(id) else {
             return Outcome::Failed;
         };

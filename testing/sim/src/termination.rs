@@ -1,4 +1,4 @@
-//! Models an agent whose Pod is being deleted. It allows time for a switchover, then stops mysqld
+//! Models an agent that has received SIGTERM. It allows time for a switchover, then stops mysqld
 //! without confirming unacknowledged commits (section 13).
 
 use crate::event::Event;
@@ -28,16 +28,20 @@ impl Simulation {
         if !process.terminating || process.keeps_serving {
             process.shutdown_at = now + LAST_CALL_MS;
         }
-        process.terminating = true;
+        let is_news = !std::mem::replace(&mut process.terminating, true);
         if now - since > grace_period || matches!(process.mysqld, Mysqld::Gated) {
-            self.finish_pod_deletion(id);
+            self.exit_container(id);
             return;
         }
         if !is_source || process.server().is_none_or(|server| server.offline) {
             process.shutdown_at = process.shutdown_at.min(now);
         }
         let shutdown_at = process.shutdown_at;
-        if now >= shutdown_at && !process.server().is_some_and(Server::is_freezing) {
+        let is_freezing = process.server().is_some_and(Server::is_freezing);
+        if is_news {
+            self.publish_state(id);
+        }
+        if now >= shutdown_at && !is_freezing {
             self.prepare_shutdown(id, now - shutdown_at);
         }
         self.schedule(100, Event::Terminating { process: id, since });

@@ -18,6 +18,7 @@ use crate::mysqld::{Mysqld, Process, Server};
 use crate::node::Node;
 use crate::operator::Operator;
 use crate::routing::Routing;
+use crate::unreplicated::UnreplicatedCommits;
 
 /// One end of a network link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,6 +71,7 @@ pub(crate) struct Simulation {
     pub(crate) acknowledged: GtidSet,
     /// Commits that returned success without k acknowledgements (facts 5 and 6).
     pub(crate) unacknowledged_commits: GtidSet,
+    pub(crate) unreplicated: UnreplicatedCommits,
     /// Transactions that clients read on a serving primary.
     pub(crate) read: GtidSet,
     /// Transactions whose discard an administrator approved on one server.
@@ -128,6 +130,7 @@ impl Simulation {
             reports_lag: false,
             acknowledged: GtidSet::new(),
             unacknowledged_commits: GtidSet::new(),
+            unreplicated: UnreplicatedCommits::default(),
             read: GtidSet::new(),
             approved_discards: GtidSet::new(),
             faults_until: 0,
@@ -247,6 +250,12 @@ impl Simulation {
             .is_some_and(|node| node.up)
     }
 
+    pub(crate) fn runs_containers(&self, ordinal: Ordinal) -> bool {
+        self.nodes
+            .get(ordinal.0 as usize)
+            .is_some_and(|node| node.up && !node.is_shutting_down)
+    }
+
     /// Returns a random network latency, usually short.
     pub(crate) fn network_delay(&mut self) -> u64 {
         match self.rng.u32(0..100) {
@@ -328,6 +337,7 @@ impl Simulation {
             generation,
             pod: pod.to_owned(),
             incarnation,
+            boot: self.nodes.get(ordinal.0 as usize).map_or(0, |it| it.boots),
             alive: true,
             terminating: false,
             keeps_serving: false,
@@ -346,6 +356,7 @@ impl Simulation {
             arrives: [0; 2],
             has_lost_frame: [false; 2],
             confirmed_at_shutdown: GtidSet::new(),
+            unproven_shutdown: None,
             knows_of_shutdown: false,
             subscribed_at: self.now,
             peer_poll: None,
@@ -375,11 +386,13 @@ impl Simulation {
     /// Kills mysqld. Its writes remain in the page cache.
     pub(crate) fn kill_mysqld(&mut self, id: usize) {
         self.record_prepared_transactions(id);
+        self.notice_shutdown(id);
         let reported = self.volume_of(id).map(Volume::observed_state);
         let Some(process) = self.process_mut(id) else {
             return;
         };
         process.mysqld = Mysqld::Gated;
+        process.unproven_shutdown = None;
         process.reported = Process::gated_state();
         process.poll_in_progress = None;
         if let Some(reported) = reported {
@@ -420,6 +433,7 @@ impl Simulation {
         if is_rolling_back {
             self.counters.increment("rollbacks interrupted");
         }
+        self.interrupt_shutdown(id);
         self.kill_mysqld(id);
         if let Some(process) = self.process_mut(id) {
             process.alive = false;

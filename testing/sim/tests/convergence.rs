@@ -1,6 +1,6 @@
 //! Checks that a cluster converges after chosen faults and requests, and loses no acknowledged write.
 
-use katazuke_core::record::TransitionType;
+use katazuke_core::record::{DurabilityLevel, TransitionType};
 use katazuke_core::{Ordinal, judge};
 use sim::DirectedCluster;
 
@@ -106,6 +106,54 @@ fn terminating_primary_switches_over_and_rejoins() {
         world.primary() != old && world.accepts_writes()
     });
     world.run_until_healthy();
+}
+
+#[test]
+fn shutdown_of_the_primarys_node_is_a_switchover() {
+    let mut world = DirectedCluster::healthy(3);
+    let old = world.primary();
+    world.write(5);
+    world.shut_down_node(old);
+    world.run_until(|world| {
+        let kind = world.observed().record.transition.map(|it| it.kind);
+        assert_ne!(kind, Some(TransitionType::Failover));
+        world.primary() != old && world.accepts_writes()
+    });
+    world.run(10);
+    world.return_node(old);
+    world.run_until_healthy();
+}
+
+#[test]
+fn nodes_that_shut_down_together_return_in_any_order() {
+    for level in [DurabilityLevel::Received, DurabilityLevel::Fsynced] {
+        for order in [
+            [0, 1, 2],
+            [0, 2, 1],
+            [1, 0, 2],
+            [1, 2, 0],
+            [2, 0, 1],
+            [2, 1, 0],
+        ] {
+            let mut world = DirectedCluster::healthy_at(3, level);
+            world.write(5);
+            world.stop_operators(10);
+            world.shut_down_node(1);
+            world.shut_down_node(2);
+            world.run(1);
+            world.write_unacknowledged(2);
+            world.shut_down_node(0);
+            world.run(10);
+            for ordinal in order {
+                if order[2] == ordinal && (ordinal != 0 || level == DurabilityLevel::Fsynced) {
+                    world.run_until(DirectedCluster::accepts_writes);
+                }
+                world.return_node(ordinal);
+                world.run(15);
+            }
+            world.run_until_healthy();
+        }
+    }
 }
 
 #[test]

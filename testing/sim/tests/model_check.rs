@@ -9,6 +9,8 @@ fn budget(faults: u8, late: u8, requests: u8) -> SearchBudget {
         stale: 0,
         writes: 1,
         requests,
+        signals: 0,
+        lapses: 0,
         versions: 12,
     }
 }
@@ -30,6 +32,17 @@ fn invariants_hold_with_one_fault() {
 #[test]
 fn switchover_with_delayed_action_is_lossless() {
     let found = check_model(budget(0, 1, 1), 1_000_000);
+    assert_eq!(found.broken, None, "{:#?}", found.path);
+    assert!(found.complete && found.situations.contains_key("SwitchingOver"));
+}
+
+#[test]
+fn signal_at_any_time_is_lossless() {
+    let budget = SearchBudget {
+        signals: 1,
+        ..budget(0, 0, 0)
+    };
+    let found = check_model(budget, 1_000_000);
     assert_eq!(found.broken, None, "{:#?}", found.path);
     assert!(found.complete && found.situations.contains_key("SwitchingOver"));
 }

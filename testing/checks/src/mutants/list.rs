@@ -29,8 +29,8 @@ pub(crate) struct Mutant {
     #[serde(default)]
     pub(crate) seeds: u64,
     /// Not seeds, but every state of the small world with so many faults, late
-    /// actions, stale looks, writes and requests.
-    pub(crate) exhaust: Option<[u8; 5]>,
+    /// actions, stale looks, writes, requests, signals and lapses.
+    pub(crate) exhaust: Option<[u8; 7]>,
     /// The invariants that it may be caught by; any, if none is named.
     #[serde(default)]
     pub(crate) breaks: Vec<String>,

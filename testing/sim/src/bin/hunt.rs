@@ -54,12 +54,12 @@ fn parse_argument(word: &str, options: &mut SearchOptions, threads: &mut u64) ->
     true
 }
 
-/// Runs the model checker. The budget is faults, delayed actions, stale observations, writes and
-/// switchover requests.
+/// Runs the model checker. The budget is faults, delayed actions, stale observations, writes,
+/// switchover requests, signals and lapses.
 fn run_model_check(text: &str) -> ExitCode {
     let numbers: Vec<u8> = text.split(',').filter_map(|n| n.parse().ok()).collect();
-    let [faults, late, stale, writes, requests] = numbers[..] else {
-        eprintln!("error: `exhaust={text}`: expected five numbers");
+    let [faults, late, stale, writes, requests, signals, lapses] = numbers[..] else {
+        eprintln!("error: `exhaust={text}`: expected seven numbers");
         return ExitCode::FAILURE;
     };
     let budget = SearchBudget {
@@ -68,6 +68,8 @@ fn run_model_check(text: &str) -> ExitCode {
         stale,
         writes,
         requests,
+        signals,
+        lapses,
         versions: 12,
     };
     let found = check_model(budget, STATES_MAX);

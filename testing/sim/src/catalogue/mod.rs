@@ -207,8 +207,8 @@ const SCENARIOS: &[Scenario] = &[
         14,
         "ShutdownWhileWaiting",
         sequences::shutdown_with_waiters,
+        &["signals passed to the agent"],
         &["commits without acknowledgement"],
-        PRIMARY_CHANGE_COUNTERS,
     ),
     scenario(
         15,

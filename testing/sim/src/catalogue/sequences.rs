@@ -3,6 +3,7 @@
 use katazuke_core::record::Ordinal;
 
 use crate::faults::{Direction, Fault};
+use crate::signals::Recipient;
 use crate::world::Simulation;
 
 /// Exceeds the failure detection timeout.
@@ -55,7 +56,7 @@ pub(super) fn shutdown_with_waiters(world: &mut Simulation) -> Vec<(u64, Fault)>
     vec![
         (0, Fault::CutLink(None, one, Direction::Both, 6_000)),
         (0, Fault::CutLink(None, other, Direction::Both, 6_000)),
-        (2_000, Fault::Sigterm(None)),
+        (2_000, Fault::Signal(None, Recipient::Mysqld)),
     ]
 }
 

@@ -132,6 +132,11 @@ impl Simulation {
             0..2 => Fault::KillMysqld(None),
             2 => Fault::KillAgent(None),
             3 => Fault::NodeDies(None, away / 2),
+            4 => Fault::NodeShutsDown {
+                victim: None,
+                grace_ms: 3_000,
+                away_ms: away / 2,
+            },
             _ => Fault::Delete(None),
         };
         all.extend([

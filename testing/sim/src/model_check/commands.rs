@@ -24,6 +24,7 @@ impl ModelState {
             return Ok(());
         }
         node.seen = basis.version;
+        node.epoch = basis.epoch;
         node.persisted_peers = basis.peers;
         if !self.execute_command(at, command, basis)? {
             return Ok(());
@@ -62,6 +63,11 @@ impl ModelState {
                 Ok(true)
             }
             AgentCommand::Discard { kept, .. } => self.discard(at, kept),
+            // The fence times out and kills mysqld.
+            AgentCommand::Fence if self.nodes[at].stopping => {
+                self.kill(at);
+                Ok(true)
+            }
             AgentCommand::Fence => {
                 if let Some(server) = self.server_mut(at) {
                     server.receiver = ReceiverState::No;
@@ -160,13 +166,15 @@ impl ModelState {
     /// Starts read-only, offline and with the receiver stopped, after recovery has committed the
     /// binlog.
     fn boot(&mut self, at: usize) -> bool {
-        let peers = self.nodes[at].persisted_peers;
-        let Some(server) = self.nodes[at].data.as_mut() else {
+        let node = &mut self.nodes[at];
+        let peers = node.persisted_peers;
+        let Some(server) = node.data.as_mut() else {
             return false;
         };
-        if server.runs {
-            return true;
+        if server.runs || node.stopping || node.terminating {
+            return server.runs;
         }
+        node.orderly_stop = None;
         *server = ServerState {
             runs: true,
             run: server.run + 1,
@@ -184,14 +192,21 @@ impl ModelState {
             position: 0,
             applied_version: server.applied_version,
             peers,
+            has_stop_event: false,
         };
         true
     }
 
     /// Kills mysqld. Its writes remain in the page cache.
     pub(super) fn kill(&mut self, at: usize) {
+        // The agent notices a shutdown at the latest when mysqld exits.
+        if self.nodes[at].stopping {
+            self.mark_not_strict(at);
+        }
         let node = &mut self.nodes[at];
         node.reported = None;
+        node.stopping = false;
+        node.owes_mark = false;
         if let Some(server) = node.data.as_mut().filter(|server| server.runs) {
             *server = ServerState {
                 runs: false,
@@ -210,6 +225,7 @@ impl ModelState {
                 position: 0,
                 applied_version: server.applied_version,
                 peers: 0,
+                has_stop_event: false,
             };
         }
     }
@@ -302,7 +318,7 @@ impl ModelState {
         k: u32,
         basis: DelayedAction,
     ) -> Result<bool, Violation> {
-        if self.is_self_fenced(at, basis.version) {
+        if self.is_self_fenced(at, basis.version) || self.nodes[at].terminating {
             return Ok(false);
         }
         let first = self
@@ -338,7 +354,7 @@ impl ModelState {
 
     fn discard(&mut self, at: usize, kept: &GtidSet) -> Result<bool, Violation> {
         let node = &self.nodes[at];
-        let Some(server) = node.data.as_ref().filter(|server| !server.runs) else {
+        let Some(server) = node.data.as_ref().filter(|it| !it.runs && !node.stopping) else {
             return Ok(false);
         };
         self.check_discard(at, server.received(), kept)?;

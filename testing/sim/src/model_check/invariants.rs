@@ -53,7 +53,7 @@ impl ModelState {
         let executed = self
             .running_server(at)
             .map_or(0, super::state::ServerState::executed);
-        let lost = self.acknowledged & !executed;
+        let lost = (self.acknowledged | self.required) & !executed;
         match lost {
             0 => Ok(()),
             lost => Err(format!(
@@ -70,7 +70,7 @@ impl ModelState {
         received: TransactionBits,
         kept: &GtidSet,
     ) -> Result<(), Violation> {
-        let confirmed = self.acknowledged | self.unacknowledged;
+        let confirmed = self.acknowledged | self.unacknowledged | self.required;
         match received & confirmed & !self.received_by_others(at) {
             0 => Ok(()),
             lost => Err(format!(

@@ -2,11 +2,12 @@
 //! actions and stale observations, breadth first, so the first counterexample is a shortest one.
 //! The real `judge` and `plan` decide, and their actions can arrive after the operator has died.
 //!
-//! Time, clones, binlog truncation and Pods are modeled only in `crate::world`.
+//! The operator may be absent between any two steps. Time, clones, binlog truncation and Pods are modeled only in `crate::world`.
 
 mod commands;
 mod invariants;
 mod observe;
+mod shutdown;
 mod state;
 mod step;
 
@@ -24,24 +25,42 @@ const fn budget(faults: u8, late: u8, stale: u8, writes: u8, requests: u8) -> Se
         stale,
         writes,
         requests,
+        signals: 0,
+        lapses: 0,
         versions: 12,
     }
 }
 
-/// The budgets checked on every change.
-pub const DEFAULT_BUDGETS: [SearchBudget; 4] = [
-    budget(2, 0, 0, 1, 0),
-    budget(1, 1, 0, 1, 0),
+/// The budgets checked on every change, largest first, because neighbors run together.
+pub const DEFAULT_BUDGETS: [SearchBudget; 6] = [
+    SearchBudget {
+        signals: 1,
+        ..budget(1, 0, 0, 1, 0)
+    },
     budget(1, 0, 0, 2, 1),
+    budget(2, 0, 0, 1, 0),
+    SearchBudget {
+        lapses: 1,
+        ..budget(1, 0, 0, 1, 0)
+    },
+    budget(1, 1, 0, 1, 0),
     budget(1, 0, 1, 1, 0),
 ];
 
 /// Larger budgets for long runs.
-pub const EXTENDED_BUDGETS: [SearchBudget; 4] = [
+pub const EXTENDED_BUDGETS: [SearchBudget; 6] = [
     budget(2, 0, 0, 2, 0),
     budget(1, 1, 0, 1, 1),
     budget(1, 1, 0, 2, 0),
     budget(2, 1, 0, 1, 0),
+    SearchBudget {
+        signals: 2,
+        ..budget(0, 0, 0, 1, 0)
+    },
+    SearchBudget {
+        lapses: 1,
+        ..budget(1, 0, 1, 1, 0)
+    },
 ];
 
 /// Checks each budget on its own thread, at most `threads` at a time.

@@ -110,7 +110,7 @@ impl ModelState {
             incarnation: incarnation_id(node.incarnation),
             seen_version: node.seen,
             self_fenced: node.self_fenced,
-            not_strict: (0..8)
+            not_strict: (0..16)
                 .filter(|e| node.not_strict & (1 << e) != 0)
                 .map(Epoch)
                 .collect(),
@@ -122,9 +122,9 @@ impl ModelState {
                 Some(server) => Mysqld::Running(self.server(index, server)),
                 None => gated(),
             },
-            terminating: false,
+            terminating: node.terminating,
             keeps_serving: false,
-            orderly_stop: None,
+            orderly_stop: node.orderly_stop.map(|set| self.gtids(set)),
             disk_space: DiskSpace::Sufficient,
             fsync_latency: None,
             archives: Vec::new(),
@@ -158,7 +158,7 @@ impl ModelState {
                 order: Vec::new(),
                 // Report the binlog as recovered, so that core re-clones instead of truncating.
                 in_use: false,
-                stopped: false,
+                stopped: server.has_stop_event,
             }],
             rollback: None,
         }

@@ -46,10 +46,13 @@ pub(super) struct ServerState {
     pub(super) applied_version: Version,
     /// The instances whose replication accounts are unlocked.
     pub(super) peers: u8,
+    /// The binlog ends with a Stop event.
+    pub(super) has_stop_event: bool,
 }
 
 /// An instance and its node.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(super) struct Node {
     pub(super) up: bool,
     pub(super) incarnation: u8,
@@ -62,7 +65,17 @@ pub(super) struct Node {
     /// Persisted: the version of the last `FenceSelf`.
     pub(super) self_fenced: Option<Version>,
     /// Persisted: the epochs in which commits may have been confirmed without ACKs.
-    pub(super) not_strict: u8,
+    pub(super) not_strict: u16,
+    /// Persisted: the epoch of the highest version seen.
+    pub(super) epoch: Epoch,
+    /// Persisted: the transactions with which a primary was shut down while no commit was waiting.
+    pub(super) orderly_stop: Option<TransactionBits>,
+    /// The agent has received SIGTERM.
+    pub(super) terminating: bool,
+    /// mysqld is shutting down. It serves nobody, and its agent repeats the last report.
+    pub(super) stopping: bool,
+    /// The agent has yet to notice a cause for a `notStrict` mark.
+    pub(super) owes_mark: bool,
     /// The agent's report, if it is stale.
     pub(super) reported: Option<Box<ServerState>>,
     /// Version at which it refused to freeze.
@@ -76,6 +89,7 @@ pub(super) struct Node {
 pub(super) struct DelayedAction {
     pub(super) action: u16,
     pub(super) version: Version,
+    pub(super) epoch: Epoch,
     pub(super) peers: u8,
 }
 
@@ -92,6 +106,11 @@ pub struct SearchBudget {
     pub writes: u8,
     /// Switchover requests.
     pub requests: u8,
+    /// Stop signals to a container with a guard. With a later power loss, this is a node's shutdown.
+    pub signals: u8,
+    /// Confirmations that the agent can only notice afterward: a shutdown under an agent of 0.5.0,
+    /// or an external replica's ACK.
+    pub lapses: u8,
     /// The highest HA record version to explore.
     pub versions: u64,
 }
@@ -110,6 +129,10 @@ pub(super) struct ModelState {
     pub(super) requested: bool,
     pub(super) acknowledged: TransactionBits,
     pub(super) unacknowledged: TransactionBits,
+    /// Confirmed in a lapse. They become `required` when the HA record has their mark.
+    pub(super) unprevented: TransactionBits,
+    /// Confirmed without an ACK, and yet needed on every later primary (I1).
+    pub(super) required: TransactionBits,
     pub(super) left: SearchBudget,
 }
 
@@ -201,6 +224,7 @@ impl ServerState {
             position: 1,
             applied_version: Version(1),
             peers,
+            has_stop_event: false,
         }
     }
 }
@@ -239,6 +263,11 @@ impl ModelState {
                 persisted_peers: peers,
                 self_fenced: None,
                 not_strict: 0,
+                epoch: Epoch(1),
+                orderly_stop: None,
+                terminating: false,
+                stopping: false,
+                owes_mark: false,
                 reported: None,
                 refused: Version(0),
                 acking: None,
@@ -253,6 +282,8 @@ impl ModelState {
             requested: false,
             acknowledged: 0,
             unacknowledged: 0,
+            unprevented: 0,
+            required: 0,
             left: budget,
         }
     }

@@ -6,6 +6,7 @@ use katazuke_core::replication::semisync::allowed_replicas;
 use katazuke_core::{Action, Plan, Situation, judge, plan};
 
 use super::invariants::Violation;
+use super::shutdown::ShutdownStep;
 use super::state::{DelayedAction, InternTables, ModelState, NODE_COUNT, link_bit};
 
 /// An atomic state transition.
@@ -35,6 +36,9 @@ pub(super) enum Step {
     RefreshState(usize),
     /// SIGKILL of a mysqld.
     Kill(usize),
+    /// SIGKILL of a container whose agent is terminating or has yet to mark an epoch.
+    KillContainer(usize),
+    Shutdown(usize, ShutdownStep),
     /// A node loses power, and with it all unsynced data.
     PowerOff(usize),
     /// A node restarts.
@@ -63,6 +67,11 @@ pub(super) fn successors(
     for node in 0..NODE_COUNT {
         add_server_steps(state, node, tables, &mut next);
         add_fault_steps(state, node, &mut next);
+        for step in ShutdownStep::ALL {
+            if let Some(then) = state.after_shutdown_step(node, step) {
+                push(&mut next, Step::Shutdown(node, step), Ok(then));
+            }
+        }
     }
     add_link_and_request_steps(state, &mut next);
     for index in 0..state.late.len() {
@@ -140,7 +149,8 @@ fn add_fault_steps(state: &ModelState, node: usize, next: &mut Vec<Successor>) {
     if state.left.faults == 0 {
         return;
     }
-    if state.running_server(node).is_some() {
+    let instance = &state.nodes[node];
+    if state.running_server(node).is_some() || instance.stopping {
         let mut then = state.clone();
         then.left.faults -= 1;
         then.kill(node);
@@ -148,7 +158,10 @@ fn add_fault_steps(state: &ModelState, node: usize, next: &mut Vec<Successor>) {
     }
     let mut then = state.clone();
     then.left.faults -= 1;
-    then.kill(node);
+    then.kill_container(node);
+    if instance.terminating || instance.owes_mark {
+        push(next, Step::KillContainer(node), Ok(then.clone()));
+    }
     then.nodes[node].up = false;
     then.nodes[node].incarnation += 1;
     if let Some(server) = &mut then.nodes[node].data {
@@ -205,6 +218,7 @@ fn add_reconcile_steps(
             let late = DelayedAction {
                 action: tables.intern_action(&action),
                 version: observed.record.version,
+                epoch: observed.record.epoch,
                 peers: allowed_peers(&observed, &action),
             };
             (action, late)
@@ -276,6 +290,9 @@ impl ModelState {
                     return Ok(());
                 }
                 self.check_record(&now, record)?;
+                if record.not_strict == Some(record.epoch) && now.not_strict != record.not_strict {
+                    self.required |= std::mem::take(&mut self.unprevented);
+                }
                 self.record = tables.intern_record(record);
                 Ok(())
             }
@@ -425,6 +442,8 @@ pub(super) fn describe_step(step: Step, state: &ModelState, tables: &InternTable
         | Step::CaptureState(_)
         | Step::RefreshState(_)
         | Step::Kill(_)
+        | Step::KillContainer(_)
+        | Step::Shutdown(..)
         | Step::PowerOff(_)
         | Step::PowerOn(_)
         | Step::CutLink(_)
