@@ -298,6 +298,7 @@ fn full(tier: Tier) -> Vec<Step> {
             ),
             step("password and CA rotation", 20, e2e(&["rotation::"], 1)),
             step("log space and storage changes", 40, e2e(&["storage::"], 1)),
+            step("lost node", 30, e2e(&["lost_node::"], 1)),
             step("backup and restore", 60, e2e(&["backup::"], 1)),
             step("scratch volumes", 15, e2e(&["scratch::"], 1)),
             step("restore of a predecessor", 30, e2e(&["predecessor::"], 1)),

@@ -31,6 +31,7 @@ mod helm_migration;
 mod helm_namespace;
 mod in_use;
 mod kstatus;
+mod lost_node;
 mod maintenance;
 mod manual;
 mod monitoring;
