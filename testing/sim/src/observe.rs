@@ -14,6 +14,9 @@ use crate::world::Simulation;
 
 const DETECTION_TIMEOUT_MS: u64 = 5_000;
 const STREAM_TIMEOUT_MS: u64 = 1_000;
+/// The volumes are local, so the scheduler rules out every other node.
+const UNSCHEDULABLE: &str =
+    "the node is cordoned, and the others have a volume node affinity conflict";
 
 impl Simulation {
     /// Returns the status message of the first `ErrantUnproven` instance.
@@ -106,7 +109,7 @@ impl Simulation {
                 killed: pod.killed || self.vanished_agent(operator, ordinal).is_some(),
                 role: pod.role,
                 outdated: pod.generation != wanted || pod.revision != self.api.revision,
-                problem: pod.unschedulable.then(|| "the node is cordoned".to_owned()),
+                problem: pod.unschedulable.then(|| UNSCHEDULABLE.to_owned()),
                 problem_reason: pod.unschedulable.then(|| "Unschedulable".to_owned()),
             }),
         };

@@ -88,7 +88,7 @@ mod tests {
         "FieldManagerConflict FileSystemResizePending IgnoreExtraneous ImagePullBackOff Ingress",
         "InvalidImageName Memory Never NoExecute NodeResizeError NotBegun NotIn OnRootMismatch",
         "Opaque PodInitializing PodScheduled ReadWriteOnce ReplicaFailure Retain RollingUpdate",
-        "RuntimeDefault Unschedulable",
+        "RuntimeDefault Unschedulable VolumeBinding",
         // Values of fields that the CRD reference describes.
         "Auto Failover Fencing Fsynced Received Reconfigure Removing Switchover VerifyCA",
         "VerifyIdentity",

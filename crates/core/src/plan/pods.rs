@@ -129,6 +129,19 @@ pub(super) fn replace_unrecoverable(observed: &Observed) -> PlanBuilder {
             ));
         }
     }
+    // Some storage drivers delete the PVCs of a deleted Node, and only a new Pod gets a new PVC.
+    // Without a running primary, an administrator may be about to restore the old one.
+    for (ordinal, instance) in &observed.instances {
+        if let Some(pod) = instance.pod.present()
+            && pod.never_ran()
+            && !pod.deleting
+            && instance.pvc.is_absent()
+            && instance.agent.present().is_none()
+            && observed.primary_server().is_some()
+        {
+            steps.push(delete_pod(*ordinal, pod, PodDeletionCause::PvcDeleted));
+        }
+    }
     steps
 }
 

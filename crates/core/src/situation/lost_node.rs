@@ -21,7 +21,7 @@ const VOLUME_CONFLICTS: [&str; 5] = [
     "PersistentVolume's node affinity",
     "no available volume zone",
     "VolumeBinding",
-    "nodeinfo not found",
+    "bound to non-existent",
 ];
 const RESOURCE_SHORTAGE: &str = "Insufficient ";
 
@@ -64,7 +64,9 @@ fn remedy(observed: &Observed, ordinal: Ordinal) -> Option<LostNodeRemedy> {
     if pod.problem_reason.as_deref() != Some("Unschedulable") {
         let is_long_unreachable = matches!(&instance.agent, Seen::Unknown(failure)
             if failure.milliseconds >= LOST_NODE_ADVICE_MILLISECONDS);
-        return (pod.problem_reason.is_none() && is_long_unreachable)
+        // On a new PVC, the silence began with the previous Pod.
+        let has_run = pvc.served || pod.deleting;
+        return (pod.problem_reason.is_none() && is_long_unreachable && has_run)
             .then_some(LostNodeRemedy::DeleteNode);
     }
     if approval::rebuild_blocker(observed, ordinal, &pvc.uid).is_some() {

@@ -1,5 +1,6 @@
 //! Timeouts and timers. This crate has no clock, so the caller supplies the time. A change of
-//! leader resets the timers, which only lengthens a wait or causes an extra retry.
+//! leader resets the timers, which lengthens a wait, causes an extra retry, or lets a former primary
+//! serve reads early.
 
 mod deadline;
 mod endpoints;

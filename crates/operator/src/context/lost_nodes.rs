@@ -19,6 +19,28 @@ const CACHE_DELAY_MAX: Duration = Duration::from_mins(1);
 /// How long a rebuild counts while its Pod has no node. New nodes can take minutes to arrive, but
 /// a Pod that fits none must not hold up other clusters forever.
 const UNSCHEDULED_REBUILD_MAX: Duration = Duration::from_mins(30);
+/// How long any rebuild counts, because its clone may fail forever. A terabyte takes less.
+const REBUILD_MAX: Duration = Duration::from_hours(6);
+
+struct Rebuild {
+    began: Instant,
+    /// When it began, or was last seen with a scheduled Pod.
+    active: Instant,
+}
+
+impl Rebuild {
+    fn new() -> Self {
+        let now = Instant::now();
+        Self {
+            began: now,
+            active: now,
+        }
+    }
+
+    fn counts(&self) -> bool {
+        self.began.elapsed() < REBUILD_MAX && self.active.elapsed() < UNSCHEDULED_REBUILD_MAX
+    }
+}
 
 #[derive(Clone)]
 pub(crate) enum Finding {
@@ -32,8 +54,7 @@ pub(crate) enum Finding {
 pub struct LostNodes {
     /// By the UID of the PVC.
     findings: Mutex<BTreeMap<String, Finding>>,
-    /// When each cluster's rebuild began, or was last seen with a scheduled Pod.
-    rebuilds: Mutex<BTreeMap<ClusterKey, Instant>>,
+    rebuilds: Mutex<BTreeMap<ClusterKey, Rebuild>>,
 }
 
 impl LostNodes {
@@ -72,7 +93,7 @@ impl LostNodes {
     pub(crate) fn begin_rebuild(&self, cluster: &ClusterKey) -> bool {
         let mut rebuilds = lock(&self.rebuilds);
         let has_room = rebuilds_ahead(&rebuilds, cluster) < REBUILDING_CLUSTERS_MAX;
-        rebuilds.extend(has_room.then(|| (cluster.clone(), Instant::now())));
+        rebuilds.extend(has_room.then(|| (cluster.clone(), Rebuild::new())));
         has_room
     }
 
@@ -83,19 +104,42 @@ impl LostNodes {
         running: BTreeSet<ClusterKey>,
     ) {
         let mut rebuilds = lock(&self.rebuilds);
-        rebuilds.extend(running.into_iter().map(|it| (it, Instant::now())));
-        rebuilds.retain(|cluster, at| {
-            at.elapsed() < CACHE_DELAY_MAX
-                || (unfinished.contains(cluster) && at.elapsed() < UNSCHEDULED_REBUILD_MAX)
+        for cluster in running {
+            rebuilds.entry(cluster).or_insert_with(Rebuild::new).active = Instant::now();
+        }
+        rebuilds.retain(|cluster, it| {
+            it.active.elapsed() < CACHE_DELAY_MAX || unfinished.contains(cluster)
         });
     }
 }
 
 /// A cluster clones one instance at a time, so it counts once however many it has lost.
-fn rebuilds_ahead(rebuilds: &BTreeMap<ClusterKey, Instant>, cluster: &ClusterKey) -> usize {
-    if rebuilds.contains_key(cluster) {
+fn rebuilds_ahead(rebuilds: &BTreeMap<ClusterKey, Rebuild>, cluster: &ClusterKey) -> usize {
+    if rebuilds.get(cluster).is_some_and(Rebuild::counts) {
         0
     } else {
-        rebuilds.len()
+        rebuilds.values().filter(|it| it.counts()).count()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn rebuilds_that_never_end_do_not_hold_up_others_forever() {
+        let key = |name: usize| ClusterKey {
+            namespace: "db".to_owned(),
+            name: name.to_string(),
+        };
+        let stuck: BTreeSet<_> = (1..=REBUILDING_CLUSTERS_MAX).map(key).collect();
+        let lost_nodes = LostNodes::default();
+        let mut may_begin = Vec::new();
+        for _ in 0..3 {
+            lost_nodes.update_rebuilds(&stuck, stuck.clone());
+            may_begin.push(lost_nodes.begin_rebuild(&key(0)));
+            tokio::time::advance(REBUILD_MAX / 2).await;
+        }
+        assert_eq!(may_begin, [false, false, true]);
     }
 }
