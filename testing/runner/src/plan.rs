@@ -41,6 +41,7 @@ const QUICK_AGENT_TESTS: Filters = &[
     "query_logs::writes_resume_on_a_volume_that_a_disabled_log_has_filled",
     "replica::corrupt_relay_logs_are_reported_and_refetched",
     "settings::reports_and_reverts_manual_changes",
+    "shutdown_guard::no_request_to_shut_down",
     "standby::managed::a_small_source_is_copied_and_compared",
     "switchover::sigterm_never_confirms_unacknowledged_commit",
     "user_sql::declared::users::awkward_names_stay_data",

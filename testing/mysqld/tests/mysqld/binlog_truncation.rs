@@ -9,7 +9,7 @@ use std::{
 };
 
 use crate::tier::commands::assert_refused_as;
-use crate::tier::state::data_of;
+use crate::tier::state::{data_of, exit_of};
 use crate::tier::{
     Cluster,
     failed_primary::{Ending, FailedPrimary},
@@ -257,6 +257,7 @@ async fn detects_truncated_transactions_already_committed_in_innodb() {
         undo.fallback_reason
     );
     assert_eq!(state.archives[0].gtids.count(), 5);
+    assert_eq!(exit_of(&state).failed_starts, 0);
     // The volume has a new server UUID. Commands may name the old or the new one.
     let uuid = uuid_of(&state);
     for (act, expected) in [

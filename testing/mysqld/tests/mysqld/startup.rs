@@ -41,6 +41,22 @@ async fn invalid_config_counts_failed_starts_without_looping() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn failed_starts_do_not_count_against_a_new_data_directory() {
+    let cluster = Cluster::start_empty(1).await;
+    cluster.initialize().await;
+    std::fs::remove_file(cluster.instances[0].path("volume/data/mysql.ibd")).unwrap();
+    cluster.execute(0, Command::Boot).await;
+    cluster.wait_for_failed_start(0, 1).await;
+    cluster.increment_epoch();
+    let kept = gtid::GtidSet::default();
+    cluster
+        .execute(0, Command::Discard { epoch: 1, kept })
+        .await;
+    let state = cluster.initialize().await;
+    assert_eq!(state.mysqld, MysqldState::Gated { last_exit: None });
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_failed_initialization_reports_its_first_error() {
     let cluster = Cluster::start_empty(1).await;
     cluster.instances[0]
