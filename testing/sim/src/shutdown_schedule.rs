@@ -16,7 +16,7 @@ const EPISODE_MS: u64 = 8_000;
 /// The story whose runs have only these faults.
 pub(crate) const SHUTDOWN_STORY: u32 = 106;
 
-/// Twelve seeds in 64, none of them in seeds.txt.
+/// Twelve seeds in 64.
 pub(crate) fn has_shutdowns(seed: u64) -> bool {
     matches!(
         seed % 64,

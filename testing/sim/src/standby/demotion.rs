@@ -166,7 +166,7 @@ impl PeerCluster {
     }
 }
 
-/// Six seeds in 64. None of them is a standby or in seeds.txt.
+/// Six seeds in 64. None of them is a standby.
 pub(crate) fn has_demotion(seed: u64) -> bool {
     matches!(seed % 64, 1 | 6 | 13 | 22 | 27 | 42)
 }
@@ -448,7 +448,10 @@ impl Simulation {
         let executed = server.executed(data);
         let written = executed.intersect(&peer.client_writes);
         let waiting = await_peer(&written, peer.is_writable(), &peer.server.executed)
-            .filter(|_| topology.demotion.awaits_peer && !peer.channels.contains_key(&id));
+            .filter(|_| topology.demotion.awaits_peer)
+            // An agent that has heard of its promotion creates no channel, even before `Open`.
+            .or((!topology.standby).then_some(SourceState::Connecting))
+            .filter(|_| !peer.channels.contains_key(&id));
         let has_channel = waiting.is_none();
         let state = waiting.unwrap_or_else(|| {
             let missing = transactions(&peer.server.executed.subtract(&data.logged));
