@@ -444,7 +444,7 @@ impl Simulation {
             return outcome;
         }
         if self.process(id).is_some_and(|process| process.terminating) {
-            return Outcome::Refused("the Pod is being deleted".to_owned());
+            return Outcome::Refused("the instance is shutting down".to_owned());
         }
         if !self.has_data(id) {
             return Outcome::Refused("no data".to_owned());

@@ -53,7 +53,7 @@ impl Simulation {
             return Outcome::Done;
         }
         if process.terminating {
-            return Outcome::Refused("the Pod is being deleted".to_owned());
+            return Outcome::Refused("the instance is shutting down".to_owned());
         }
         if let Err(outcome) = self.require_idle(id) {
             return outcome;

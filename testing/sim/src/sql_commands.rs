@@ -224,7 +224,7 @@ impl Simulation {
             return Outcome::Refused("the instance is self-fenced".to_owned());
         }
         if self.process(id).is_some_and(|process| process.terminating) {
-            return Outcome::Refused("the Pod is being deleted".to_owned());
+            return Outcome::Refused("the instance is shutting down".to_owned());
         }
         let Some((server, data)) = self.server_and_data(id) else {
             return Outcome::Failed;
