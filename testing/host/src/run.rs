@@ -59,12 +59,14 @@ pub fn run_with_stdin(command: &mut Command, input: &str) -> Result<String, Host
         .stderr(Stdio::piped())
         .spawn()
         .map_err(failed)?;
-    if let Some(mut stdin) = child.stdin.take() {
+    let stdin = child.stdin.take();
+    // A program stops reading once its output pipe is full, so both must proceed at once.
+    let output = std::thread::scope(|scope| {
         // A program that failed has closed its input; its own message is better.
-        let _ = stdin.write_all(input.as_bytes());
-    }
-    let output = child.wait_with_output().map_err(failed)?;
-    check_output(command, &output)
+        scope.spawn(|| drop(stdin.map(|mut it| it.write_all(input.as_bytes()))));
+        child.wait_with_output()
+    });
+    check_output(command, &output.map_err(failed)?)
 }
 
 fn check_output(command: &Command, output: &Output) -> Result<String, HostError> {
@@ -213,5 +215,17 @@ fn ignore_not_found(result: std::io::Result<()>) -> std::io::Result<()> {
     match result {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
         other => other,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn input_and_output_may_exceed_the_pipes() {
+        let input = "x".repeat(1 << 20);
+        let output = run_with_stdin(&mut Command::new("cat"), &input).unwrap();
+        assert_eq!(output.len(), input.len());
     }
 }
