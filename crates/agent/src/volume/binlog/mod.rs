@@ -238,7 +238,9 @@ impl BinlogScan {
             kind::QUERY => self.process_query(&Query::parse(body).unwrap_or_default()),
             kind::XID | kind::XA_PREPARE | kind::TRANSACTION_PAYLOAD => self.finish_transaction(),
             kind::STOP => {
-                self.finish_transaction();
+                // A receiver can stop within a transaction. Counting it would look like a loss of
+                // relay logs at the next start, and block a failover.
+                self.open = None;
                 self.stopped = true;
             }
             kind::ROTATE => {

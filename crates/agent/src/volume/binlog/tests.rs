@@ -110,12 +110,13 @@ fn partial_transaction_counts_once_completed() {
 }
 
 #[test]
-fn rotation_discards_partial_transaction() {
-    let relay = file(
-        false,
-        &[gtid(1), query("BEGIN"), event(kind::ROTATE, 0, &[0; 20])],
-    );
-    assert!(scan(&relay).gtids.is_empty());
+fn rotation_and_shutdown_discard_partial_transaction() {
+    for end in [event(kind::ROTATE, 0, &[0; 20]), event(kind::STOP, 0, &[])] {
+        for partial in [gtid(1), [gtid(1), query("BEGIN")].concat()] {
+            let relay = file(false, &[partial, end.clone()]);
+            assert!(scan(&relay).gtids.is_empty());
+        }
+    }
 }
 
 #[test]
