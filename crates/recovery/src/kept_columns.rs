@@ -10,15 +10,12 @@ use crate::export::in_batches;
 use crate::script::Script;
 use crate::{Column, Damage, Primary, Recovery, join};
 
-/// A condition for the saved rows in which the damage has changed this column and another, and the
+/// A condition for the saved rows in which the damage has changed this column, and the
 /// value of their `katazuke_changed` without it.
 fn without(column: &Column) -> (String, String) {
     let path = quote::literal(&format!("$.{}", serde_json::Value::from(&*column.name)));
-    let condition = format!(
-        "JSON_CONTAINS_PATH(s.katazuke_changed, 'one', {path}) AND JSON_LENGTH(s.katazuke_changed)>1"
-    );
     (
-        condition,
+        format!("JSON_CONTAINS_PATH(s.katazuke_changed, 'one', {path})"),
         format!("JSON_REMOVE(s.katazuke_changed, {path})"),
     )
 }
@@ -54,8 +51,8 @@ impl<P: Primary> Recovery<'_, P> {
         Ok(())
     }
 
-    /// The name of the timestamp that is the only rewritten one of the damaged columns in the most
-    /// conflicts.
+    /// The name of the timestamp that is the only rewritten one of several damaged columns in the
+    /// most conflicts.
     pub(crate) async fn find_later_timestamp(
         &self,
         script: &Script<'_>,
@@ -76,7 +73,7 @@ impl<P: Primary> Recovery<'_, P> {
             ));
             let query = format!(
                 "SELECT COUNT(*) FROM {} AS s WHERE katazuke_state='conflict' AND {condition} \
-                 AND {is_only_difference};",
+                 AND JSON_LENGTH(s.katazuke_changed)>1 AND {is_only_difference};",
                 script.saved()
             );
             let rows: u64 = self.query::<u64>(query).await?.into_iter().sum();

@@ -209,7 +209,7 @@ impl Script<'_> {
     fn merge(&self, rows: &str, names: &[String]) -> String {
         // The names come from the recovery database, so only those of saved columns may be used.
         let columns: Option<Vec<_>> = names.iter().map(|it| self.table().column(it)).collect();
-        let Some(columns) = columns.filter(|it| !it.is_empty()) else {
+        let Some(columns) = columns else {
             return String::new();
         };
         let (saved, is_mergeable) = (self.saved(), self.is_mergeable());
@@ -218,16 +218,15 @@ impl Script<'_> {
             quote::literals(names)
         );
         let marked = format!("{rows} AND s.katazuke_merged");
-        let is_back = join(&columns, " AND ", |it| {
-            format!("{}={}", it.fingerprint("l"), it.fingerprint("s"))
-        });
-        let update = self.update(
-            &format!(
-                "{marked} AND {is_mergeable} AND {}",
-                self.has_saved_parents()
-            ),
-            columns.iter().map(|it| &*it.name),
-        );
+        let is_back = join(&columns, "", |it| {
+            format!("{}={} AND ", it.fingerprint("l"), it.fingerprint("s"))
+        }) + "TRUE";
+        let (has_parents, mut update) = (self.has_saved_parents(), String::new());
+        // If all the damaged columns are kept, nothing needs to go back.
+        if !columns.is_empty() {
+            let rows = format!("{marked} AND {is_mergeable} AND {has_parents}");
+            update = self.update(&rows, columns.iter().map(|it| &*it.name));
+        }
         format!(
             "UPDATE {saved} AS s SET katazuke_merged=1 WHERE {rows} AND {};\n{update}
              UPDATE {saved} AS s SET katazuke_merged={} IS TRUE, \

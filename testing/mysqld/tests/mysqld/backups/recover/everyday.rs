@@ -120,12 +120,14 @@ async fn a_merge_keeps_the_later_changes_of_other_columns() {
 async fn a_merge_can_keep_a_timestamp_that_the_application_sets() {
     let schema = format!(
         "CREATE TABLE users (id INT PRIMARY KEY, plan TEXT, ends DATETIME, seen INT, `up``dated\"At` DATETIME(3));
-         INSERT INTO users SELECT i, i, '2030-01-01', 0, '2020-01-01' FROM {}",
+         INSERT INTO users SELECT i, i, '2030-01-01', 0, '2020-01-01' FROM {};
+         UPDATE users SET plan='free', ends=NULL WHERE id=11",
         numbers(14)
     );
     let mut it = Incident::start(&[], &schema).await;
     let update =
         |values, day| format!("UPDATE users SET {values}, `up``dated\"At`='2026-01-0{day}'");
+    // In the row 11, it changes only the timestamp.
     let gtids = mistake(&mut it.client, &update("plan='free', ends=NULL", 1)).await;
     let later = [
         update("seen=1", 2) + " WHERE id<=13",
@@ -148,9 +150,10 @@ async fn a_merge_can_keep_a_timestamp_that_the_application_sets() {
         (12, &None)
     );
     let query =
-        "SELECT id, plan, ends IS NULL, seen, DATE(`up``dated\"At`) FROM shop.users WHERE id>=12";
+        "SELECT id, plan, ends IS NULL, seen, DATE(`up``dated\"At`) FROM shop.users WHERE id>=11";
     let actual = rows(&mut it.client, query).await;
     let expected = [
+        ["11", "'free'", "1", "1", "'2026-01-02'"],
         ["12", "'12'", "0", "1", "'2026-01-02'"],
         ["13", "'free'", "1", "1", "'2026-01-04'"],
         ["14", "'14'", "0", "0", "'2020-01-01'"],
