@@ -5,7 +5,7 @@ use std::{io, num::NonZero};
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
-use zstd::zstd_safe::{find_frame_compressed_size, get_frame_content_size};
+use zstd::zstd_safe::{compress_bound, find_frame_compressed_size, get_frame_content_size};
 
 use crate::{
     error::{BackupError, invalid},
@@ -49,13 +49,21 @@ pub(crate) fn blocks(
             if let Ok(length) = find_frame_compressed_size(&rest) {
                 return Ok(Some((rest.split_to(length), (pieces, rest))));
             }
-            match pieces.try_next().await? {
+            let room = compress_bound(BLOCK_BYTES).saturating_sub(rest.len());
+            let piece = match pieces.try_next().await? {
                 None if rest.is_empty() => return Ok(None),
-                Some(piece) if rest.len() < 2 * BLOCK_BYTES => rest = [rest, piece].concat().into(),
+                Some(piece) if room > 0 => piece,
                 None | Some(_) => {
                     return Err(BackupError::io(operation)(invalid("incomplete zstd frame")));
                 }
+            };
+            // Only the frame that spans both pieces is copied.
+            let joined = Bytes::from([&rest, &piece[..piece.len().min(room)]].concat());
+            if let Ok(length) = find_frame_compressed_size(&joined) {
+                let after = piece.slice(length - rest.len()..);
+                return Ok(Some((joined.slice(..length), (pieces, after))));
             }
+            rest = joined;
         }
     });
     let blocks = frames.map_ok(move |frame| async move {

@@ -6,11 +6,13 @@ use std::{
 };
 
 use bytes::{Buf, Bytes};
-use futures::{Stream, StreamExt, TryStreamExt, stream};
+use futures::{Stream, StreamExt, TryStreamExt, future::try_join_all, stream};
+use object_store::ObjectStoreExt;
 use tokio::sync::mpsc;
 
 use super::{
     Store, compress,
+    failure::Operation,
     pieces::{STORED_PIECE_BYTES_MAX, in_own_task, piece_key},
 };
 use crate::{
@@ -21,6 +23,8 @@ use crate::{
 
 /// Enough for an object of a few pieces, which is read beside other work.
 pub(crate) const FEW_REQUESTS: usize = 3;
+/// The parallel requests for each of the first pieces, without which the consumer cannot start.
+const RANGES: usize = 4;
 
 /// Downloads and decrypts the pieces with these numbers, in order. Yields a piece only if it matches its checksum.
 /// Holds up to `requests` pieces.
@@ -33,10 +37,14 @@ pub(crate) fn download(
 ) -> impl Stream<Item = Result<Bytes, BackupError>> + Send + use<> {
     let store = store.clone();
     let directory = directory.to_owned();
-    // In its own task, a request cannot time out while the consumer is busy.
-    let pieces = stream::iter(checksums).map(move |(index, checksum)| {
-        let key = piece_key(&directory, index);
-        in_own_task(read_piece(store.clone(), key, checksum, keys.clone()))
+    // The last piece may be too short for the ranges.
+    let urgent = (requests / 2).min(checksums.len().saturating_sub(1));
+    let pieces = stream::iter(checksums).enumerate();
+    let pieces = pieces.map(move |(position, (index, checksum))| {
+        let (store, key) = (store.clone(), piece_key(&directory, index));
+        let piece = read_piece(store, key, checksum, keys.clone(), position < urgent);
+        // In its own task, a request cannot time out while the consumer is busy.
+        in_own_task(piece)
     });
     pieces.buffered(requests)
 }
@@ -46,14 +54,33 @@ async fn read_piece(
     key: String,
     checksum: String,
     keys: KeyNames,
+    is_urgent: bool,
 ) -> Result<Bytes, BackupError> {
-    let content = store.read(&key, STORED_PIECE_BYTES_MAX).await?;
+    // A plain read waits out an outage, and tells a truncated piece from a failed request.
+    let content = if is_urgent && let Ok(parts) = read_ranges(&store.without_waiting(), &key).await
+    {
+        parts.concat().into()
+    } else {
+        store.read(&key, STORED_PIECE_BYTES_MAX).await?
+    };
     let hashed = content.clone();
     let actual = blocking(move || Ok(sha256(&hashed))).await;
     if actual.map_err(BackupError::io("compute a checksum"))? != checksum {
         return Err(store.damaged(&key, "does not match its checksum"));
     }
     store.decrypt(&key, &keys, content).await
+}
+
+async fn read_ranges(store: &Store, key: &str) -> Result<Vec<Bytes>, BackupError> {
+    let length = STORED_PIECE_BYTES_MAX.div_ceil(RANGES) as u64;
+    let path = &store.path(key);
+    let parts = (0..RANGES as u64).map(|part| {
+        store.request(Operation::Read, key, move |client| async move {
+            let range = part * length..(part + 1) * length;
+            client.get_range(path, range).await
+        })
+    });
+    try_join_all(parts).await
 }
 
 /// Passes the decompressed pieces to `consume`, on a blocking thread.
@@ -131,6 +158,7 @@ mod tests {
     use std::io::Write;
 
     use super::*;
+    use crate::store::{pieces::PIECE_BYTES, tests::local_store};
 
     async fn read(stored: &[u8], piece_bytes: usize) -> Result<Vec<u8>, BackupError> {
         let pieces = stored
@@ -141,6 +169,23 @@ mod tests {
             input.read_to_end(&mut content).map(|_| content)
         })
         .await
+    }
+
+    #[tokio::test]
+    async fn an_urgent_piece_is_read_whole_or_reported_as_damaged() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = local_store(directory.path());
+        let piece = Bytes::from_iter((0..PIECE_BYTES).map(|it| (it % 251).to_le_bytes()[0]));
+        let (key, checksum) = (piece_key("data", 0), sha256(&piece));
+        for length in [0, 1 << 20, PIECE_BYTES - 1, PIECE_BYTES] {
+            store.put(&key, piece.slice(..length)).await.unwrap();
+            let (key, checksum) = (key.clone(), checksum.clone());
+            match read_piece(store.clone(), key, checksum, KeyNames::default(), true).await {
+                Ok(content) => assert!(length == PIECE_BYTES && content == piece),
+                Err(error) => assert!(matches!(error, BackupError::Damaged { .. }), "{error}"),
+            }
+        }
+        assert!(read_ranges(&store, &key).await.unwrap().concat() == piece);
     }
 
     #[tokio::test]

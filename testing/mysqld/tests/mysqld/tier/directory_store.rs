@@ -4,6 +4,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
+    io::{self, Read, Seek, SeekFrom},
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex,
@@ -106,14 +107,7 @@ impl DirectoryStore {
                 fs::rename(incomplete, path).unwrap();
                 [ETAG].into_response()
             }
-            _ => match fs::read(&path) {
-                Ok(content) => {
-                    let printer = rfc2822::DateTimePrinter::new();
-                    let time = printer.timestamp_to_rfc9110_string(&modified(&path));
-                    ([ETAG, ("last-modified", &time.unwrap())], content).into_response()
-                }
-                Err(_) => StatusCode::NOT_FOUND.into_response(),
-            },
+            _ => get(&path, headers).unwrap_or_else(|_| StatusCode::NOT_FOUND.into_response()),
         }
     }
 
@@ -168,6 +162,24 @@ impl DirectoryStore {
         }
         format!("<DeleteResult>{deleted}</DeleteResult>")
     }
+}
+
+fn get(path: &Path, headers: &HeaderMap) -> io::Result<Response> {
+    let mut file = fs::File::open(path)?;
+    let time = rfc2822::DateTimePrinter::new().timestamp_to_rfc9110_string(&modified(path));
+    let common = [ETAG, ("last-modified", &time.unwrap())];
+    let range = headers.get("range").map(|it| it.to_str().unwrap());
+    let Some((first, last)) = range.and_then(|it| it.strip_prefix("bytes=")?.split_once('-'))
+    else {
+        return Ok((common, fs::read(path)?).into_response());
+    };
+    let (first, size) = (first.parse().unwrap(), file.metadata()?.len());
+    let last = last.parse::<u64>().unwrap().min(size - 1);
+    let mut content = vec![0; usize::try_from(last + 1 - first).unwrap()];
+    file.seek(SeekFrom::Start(first))?;
+    file.read_exact(&mut content)?;
+    let range = [("content-range", format!("bytes {first}-{last}/{size}"))];
+    Ok((StatusCode::PARTIAL_CONTENT, common, range, content).into_response())
 }
 
 fn modified(path: &Path) -> Timestamp {
