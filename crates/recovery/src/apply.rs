@@ -61,7 +61,11 @@ impl<P: Primary> Recovery<'_, P> {
         self.repair(damage, None).report().await
     }
 
-    fn repair<'a>(&'a self, damage: &'a Damage, history: Option<&'a History>) -> Repair<'a, P> {
+    pub(crate) fn repair<'a>(
+        &'a self,
+        damage: &'a Damage,
+        history: Option<&'a History>,
+    ) -> Repair<'a, P> {
         Repair {
             recovery: self,
             damage,

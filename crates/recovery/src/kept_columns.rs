@@ -7,22 +7,18 @@ use syntax::quote;
 
 use crate::apply::BATCHES_PER_SCRIPT;
 use crate::export::in_batches;
+use crate::fit::Verdict;
 use crate::script::Script;
 use crate::{Column, Damage, Primary, Recovery, join};
 
-/// A condition for the saved rows in which the damage has changed this column, and the
-/// value of their `katazuke_changed` without it.
-fn without(column: &Column) -> (String, String) {
-    let path = quote::literal(&format!("$.{}", serde_json::Value::from(&*column.name)));
-    (
-        format!("JSON_CONTAINS_PATH(s.katazuke_changed, 'one', {path})"),
-        format!("JSON_REMOVE(s.katazuke_changed, {path})"),
-    )
+/// The column's place in `katazuke_changed`.
+fn json_path(column: &Column) -> String {
+    quote::literal(&format!("$.{}", serde_json::Value::from(&*column.name)))
 }
 
 impl<P: Primary> Recovery<'_, P> {
-    /// Stops counting these columns as damaged. Resetting the marks is safe, because every run that
-    /// relies on marks first sets them again from the archive.
+    /// Stops counting these columns as damaged where they have a later value. Resetting the marks is
+    /// safe, because every run that relies on marks first sets them again from the archive.
     pub async fn keep_columns(&self, damage: &Damage, names: &[String]) -> io::Result<()> {
         let mut found = Vec::new();
         for name in names {
@@ -35,13 +31,24 @@ impl<P: Primary> Recovery<'_, P> {
             }
         }
         for (table, column) in found {
-            let (saved, (condition, rest)) = (self.qualified(&table.saved_as), without(column));
+            let fit = match self.judge(table, None).await? {
+                Verdict::Ready(fit) if !table.key.is_empty() => fit,
+                Verdict::Ready(_) | Verdict::Refused(_) | Verdict::MustBeCreated => continue,
+            };
+            let (saved, path) = (self.qualified(&table.saved_as), json_path(column));
+            let live = fit
+                .table
+                .column_hashes("l", |it| (it.name == column.name).to_string());
+            let is_rewritten = self.repair(damage, None).script(&fit).of_live_row(&format!(
+                "JSON_EXTRACT({live}, {path})<>JSON_EXTRACT(s.katazuke_changed, {path})"
+            ));
             for batches in Vec::from_iter(0..table.batches).chunks(BATCHES_PER_SCRIPT) {
                 self.require_space_for(table, batches.len()).await?;
                 let script = join(batches, "", |it| {
                     format!(
-                        "BEGIN; UPDATE {saved} AS s SET katazuke_changed={rest}, katazuke_later=0 \
-                         WHERE katazuke_state<>'restored' AND {condition} AND {}; COMMIT;\n",
+                        "BEGIN; UPDATE {saved} AS s SET katazuke_later=0, \
+                         katazuke_changed=JSON_REMOVE(katazuke_changed, {path}) \
+                         WHERE katazuke_state<>'restored' AND {} AND {is_rewritten}; COMMIT;\n",
                         in_batches(&(*it..it + 1))
                     )
                 });
@@ -67,12 +74,12 @@ impl<P: Primary> Recovery<'_, P> {
             if !matches!(&*column.data_type, "datetime" | "timestamp") {
                 continue;
             }
-            let (condition, rest) = without(column);
+            let rest = format!("JSON_REMOVE(s.katazuke_changed, {})", json_path(column));
             let is_only_difference = script.of_live_row(&format!(
                 "JSON_CONTAINS({live}, {rest}) AND NOT JSON_CONTAINS({live}, s.katazuke_changed)"
             ));
             let query = format!(
-                "SELECT COUNT(*) FROM {} AS s WHERE katazuke_state='conflict' AND {condition} \
+                "SELECT COUNT(*) FROM {} AS s WHERE katazuke_state='conflict' \
                  AND JSON_LENGTH(s.katazuke_changed)>1 AND {is_only_difference};",
                 script.saved()
             );

@@ -162,6 +162,23 @@ async fn a_merge_can_keep_a_timestamp_that_the_application_sets() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_kept_column_goes_back_where_it_has_no_later_value() {
+    let schema = format!(
+        "CREATE TABLE users (id INT PRIMARY KEY, ends DATE, seen INT);
+         INSERT INTO users SELECT i, '2030-01-01', 0 FROM {}",
+        numbers(3)
+    );
+    let mut it = Incident::start(&[], &schema).await;
+    let gtids = mistake(&mut it.client, "UPDATE users SET ends=NULL").await;
+    let later = "UPDATE users SET seen=1 WHERE id=1; UPDATE users SET ends='2031-01-01' WHERE id=2";
+    on_both(&mut it.client, later).await;
+    it.save(&gtids, "r").await;
+    let kept = it.apply("r", &["--merge", "--keep-column=ends"]).await;
+    assert_eq!((kept.tables[0].restored, kept.tables[0].merged), (3, 2));
+    assert_like_twin(&mut it.client, "*", &["users"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn rows_that_refer_to_each_other_go_back_together_despite_interruptions() {
     let schema = format!(
         "CREATE TABLE users (id INT PRIMARY KEY, address INT, mail INT UNIQUE);
