@@ -5,7 +5,7 @@
 
 use crate::labels::{self, Component};
 use crate::validate::ValidatedCluster;
-use crate::{names, owner};
+use crate::{names, owner, quantity};
 use k8s_openapi::api::core::v1::ConfigMap;
 use std::collections::BTreeMap;
 use syntax::mycnf;
@@ -40,10 +40,18 @@ const DEFAULTS: [(&str, &str, &str); 4] = [
 /// reworded.
 const USER_CONFIG_MARKER: &str = "# From spec.config.";
 
-/// The ConfigMap with my.cnf, and with the keys that tell agents about archiving and a restore.
+/// The ConfigMap with my.cnf, and with the keys that tell agents about CPUs, archiving and a restore.
 pub fn config_map(cluster: &ValidatedCluster) -> ConfigMap {
     let labels = labels::common_labels(cluster, Component::Configuration);
     let mut data = BTreeMap::from([(layout::MY_CNF_FILE.to_owned(), my_cnf(cluster))]);
+    // Unlike an argument, this reaches the agents of existing Pods too.
+    let api::ContainerResources { requests, limits } = &cluster.resources;
+    let cpus = [limits, requests].into_iter().find_map(|amounts| {
+        quantity::to_nano_units(amounts.get("cpu")?).filter(|nanos| *nanos > 0)
+    });
+    if let Some(cpus @ 1..) = cpus.map(|nanos| nanos / 1_000_000_000) {
+        data.insert(layout::CPUS_FILE.to_owned(), cpus.to_string());
+    }
     if cluster.backup.is_some() {
         let service = names::archiver(&cluster.name);
         let namespace = &cluster.namespace;

@@ -480,6 +480,26 @@ fn agent_gets_the_memory_limit_or_else_the_request() {
 }
 
 #[test]
+fn agent_gets_the_cpu_limit_or_else_the_request() {
+    for (resources, expected) in [
+        (
+            r#"{"requests": {"cpu": "4"}, "limits": {"cpu": "16500m"}}"#,
+            Some("16"),
+        ),
+        (r#"{"requests": {"cpu": "32"}}"#, Some("32")),
+        (r#"{"requests": {"cpu": "100m"}}"#, None),
+    ] {
+        let mut cluster = shop();
+        cluster.resources = serde_json::from_str(resources).unwrap();
+        let data = config_map(&cluster).data.unwrap();
+        assert_eq!(
+            data.get(wire::layout::CPUS_FILE).map(String::as_str),
+            expected
+        );
+    }
+}
+
+#[test]
 fn image_check_pod_avoids_anti_affinity_data_and_secrets() {
     let mut cluster = shop();
     let term =

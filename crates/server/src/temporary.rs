@@ -40,6 +40,7 @@ const OVERRIDES: &[(&str, &str)] = &[
     ("innodb_buffer_pool_size", "64M"),
     ("innodb_buffer_pool_instances", "1"),
     ("innodb_redo_log_capacity", "32M"),
+    ("innodb_read_io_threads", "4"),
     // InnoDB reserves redo log space for each permitted thread.
     ("innodb_thread_concurrency", "0"),
     // Limits for applications must not stop a copy.

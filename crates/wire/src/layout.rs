@@ -25,6 +25,8 @@ pub const HOSTS_COPY: &str = "hosts";
 pub const CONFIG_DIR: &str = "/etc/katazuke/mysql";
 /// Name of the my.cnf key in the ConfigMap.
 pub const MY_CNF_FILE: &str = "my.cnf";
+/// Key in the ConfigMap with the whole CPUs of the limit, or else of the request. Absent below one.
+pub const CPUS_FILE: &str = "cpus";
 /// Mounted TLS Secret of the instance: [`TLS_CA`], [`TLS_CERT`], [`TLS_KEY`].
 pub const TLS_DIR: &str = "/etc/katazuke/tls";
 /// The CAs that verify mysqld's server certificate.

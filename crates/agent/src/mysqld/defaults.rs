@@ -1,4 +1,4 @@
-//! Defaults that the agent derives from the container's memory and the volume at each start of
+//! Defaults that the agent derives from the container's memory, CPUs and volume at each start of
 //! mysqld. my.cnf overrides them.
 
 use std::fs;
@@ -78,6 +78,10 @@ pub(crate) fn derive(options: &Options, file: &OptionFile) -> Vec<Setting> {
     // replication, and `binlog_format` is ROW.
     let mut defaults = vec![Setting::new("log_bin_trust_function_creators", "ON")];
     defaults.push(Setting::new("sql_mode", SQL_MODE));
+    let cpus = fs::read_to_string(options.config_dir.join(wire::layout::CPUS_FILE));
+    defaults.extend(threads(
+        cpus.ok().and_then(|it| it.parse().ok()).unwrap_or(0),
+    ));
     // With the SQL-layer foreign keys of MySQL 9.7, REPLACE of a parent row keeps its child rows on
     // the source and deletes them on every replica. Only they can fire triggers, though.
     if !file.is_enabled("enable_cascade_triggers") {
@@ -89,6 +93,17 @@ pub(crate) fn derive(options: &Options, file: &OptionFile) -> Vec<Setting> {
             .map(|(name, size)| Setting::new(name, &size.to_string())),
     );
     defaults
+}
+
+/// MySQL 9.7's own rules, for the Pod's CPUs instead of the node's. Each read thread takes 256 of the
+/// node's slots for asynchronous I/O.
+fn threads(cpus: u64) -> [Setting; 2] {
+    let readers = (cpus / 2).clamp(4, 64).to_string();
+    let has_log_writers = if cpus >= 32 { "ON" } else { "OFF" };
+    [
+        Setting::new("innodb_read_io_threads", &readers),
+        Setting::new("innodb_log_writer_threads", has_log_writers),
+    ]
 }
 
 fn redo_log_bytes(options: &Options) -> u64 {

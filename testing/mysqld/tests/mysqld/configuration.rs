@@ -454,6 +454,7 @@ async fn sizes_follow_memory_and_oom_kill_is_named() {
         instance,
         "innodb_redo_log_capacity=40M\ninnodb_online_alter_log_max_size=7M",
     );
+    fs::write(instance.path("config").join(wire::layout::CPUS_FILE), "32").unwrap();
     instance.kill_agent();
     instance.arguments = vec!["--memory-bytes=4294967296".to_owned()];
     instance.start();
@@ -466,6 +467,9 @@ async fn sizes_follow_memory_and_oom_kill_is_named() {
     assert_eq!(select(&cluster.instances[0], limits).await, "298|282|4000");
     let writes = "@@replica_parallel_workers, @@innodb_online_alter_log_max_size >> 20";
     assert_eq!(select(&cluster.instances[0], writes).await, "32|7");
+    let threads = "@@innodb_read_io_threads, (SELECT variable_value \
+         FROM performance_schema.global_variables WHERE variable_name='innodb_log_writer_threads')";
+    assert_eq!(select(&cluster.instances[0], threads).await, "16|ON");
     assert_eq!(cluster.kill_mysqld(0).await.warnings, []);
     cluster.boot(0).await;
     fs::write(&events, "oom 6\noom_kill 3\n").unwrap();
