@@ -310,7 +310,7 @@ reasons! {
         "InstanceCloning", "NoPrimary", Queued, NotArchiving: Ok;
         /// Archiving waits for a writable primary.
         NotStarted, NoWritablePrimary: Notice;
-        /// Nothing can be restored until the first backup completes.
+        /// Nothing can be restored until `spec.backup` is set and the first backup completes.
         NoBackup: Notice;
         /// The current data is not restorable until a new backup completes, which the operator starts.
         BackupNeeded: Warning, runbook BackupNeeded;
@@ -641,6 +641,10 @@ reasons! {
     "Other Events of a cluster" {
         /// The cluster got its first primary, or became healthy.
         ClusterBootstrapped, ClusterHealthy: Ok;
+        /// `spec.paused` suspended the operator, so the cluster cannot fail over.
+        ClusterPaused: Notice;
+        /// The pause has ended.
+        ClusterResumed: Ok;
         /// The cluster became degraded.
         ClusterDegraded: Warning;
         /// The primary is unreachable or missing.

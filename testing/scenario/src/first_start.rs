@@ -50,6 +50,8 @@ pub(crate) fn parse_pvcs(tokens: &Tokens) -> Result<Option<FirstPvcs>> {
     }
     if tokens.has("unbound") {
         pvcs.unbound = Some(UnboundPvc::WithClass);
+    } else if tokens.has("unbound-with-missing-class") {
+        pvcs.unbound = Some(UnboundPvc::WithMissingClass);
     } else if tokens.has("unbound-without-class") {
         pvcs.unbound = Some(UnboundPvc::WithoutClass);
     }

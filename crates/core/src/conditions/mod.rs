@@ -10,7 +10,8 @@ use crate::judge::Judgement;
 use crate::judge::degraded_reasons::{lag_reason, replica_problem};
 use crate::message::{Render, terminating_pvc_reason};
 use crate::observed::{
-    ClientAccess, DeferredChanges, Observed, ReplicaShortagePolicy, Role, SettingDrift,
+    ClientAccess, DeferredChanges, Observed, OperatingMode, ReplicaShortagePolicy, Role, Seen,
+    SettingDrift,
 };
 use crate::reason::{
     ConditionDetail, DemotionReason, ExternalChange, PrimaryFailure, PrimaryReason, ReplicaState,
@@ -354,6 +355,16 @@ fn with_mark(observed: &Classified<'_>, mut report: InstanceReport) -> InstanceR
 
 fn instance_report(observed: &Classified<'_>, ordinal: Ordinal) -> InstanceReport {
     let role = verified_role(observed, ordinal);
+    let pod = observed.instances.get(&ordinal).map(|it| &it.pod);
+    if observed.spec.mode == OperatingMode::Offline && matches!(pod, Some(Seen::Absent)) {
+        return InstanceReport {
+            ordinal,
+            role,
+            situation: Reason::NoPod,
+            errant: None,
+            message: String::new(),
+        };
+    }
     let slow_volume =
         || slow_volume_reason(observed, ordinal).map(|reason| reason.render(observed));
     if let Some(primary) = observed

@@ -44,7 +44,7 @@ impl Render for LifecycleReason {
                  cluster. If `kubectl katazuke restore --replace` was interrupted, run it again.",
                 observed.name(Ordinal(0))
             ),
-            Self::UnboundPvc(UnboundPvc::WithClass) => {
+            Self::UnboundPvc(UnboundPvc::WithClass | UnboundPvc::WithMissingClass) => {
                 "If spec.storage is wrong, correct it and apply the manifest again. The operator \
                  then recreates the unbound PVCs."
                     .to_owned()

@@ -53,6 +53,7 @@ fn pvcs_line(pvcs: &FirstPvcs) -> String {
     }
     match pvcs.unbound {
         Some(UnboundPvc::WithClass) => line.flag("unbound"),
+        Some(UnboundPvc::WithMissingClass) => line.flag("unbound-with-missing-class"),
         Some(UnboundPvc::WithoutClass) => line.flag("unbound-without-class"),
         None => {}
     }

@@ -67,5 +67,7 @@ pub enum PvcChange {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UnboundPvc {
     WithClass,
+    /// Kubernetes reports that its StorageClass does not exist.
+    WithMissingClass,
     WithoutClass,
 }

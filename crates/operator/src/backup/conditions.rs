@@ -33,19 +33,21 @@ pub(super) fn backup_status(
     let mut status = previous.backup.clone().unwrap_or_default();
     status.schedule = Some(schedule);
     if let Some(catalog) = &snapshot.archiver.catalog {
-        let stored = |summary: &BackupSummary| StoredBackup {
-            id: summary.id.clone(),
-            name: summary.name.clone(),
-            taken_at: to_time(summary.taken_at),
-            size_bytes: summary.size_bytes,
-            verification: verification_status(summary.verification.as_ref()).result,
-            inexact: summary.inexact.as_deref().map(str::to_owned),
+        let stored = |summary: &BackupSummary| {
+            Some(StoredBackup {
+                id: summary.id.clone(),
+                name: summary.name.clone(),
+                taken_at: to_time(summary.taken_at),
+                size_bytes: summary.size_bytes,
+                verification: verification_result(snapshot, summary)?,
+                inexact: summary.inexact.as_deref().map(str::to_owned),
+            })
         };
         status.newest = catalog
             .backups
             .iter()
+            .filter_map(stored)
             .take(NEWEST_BACKUPS_MAX)
-            .map(stored)
             .collect();
         status.restorable_from = catalog.restorable_from.map(to_time);
         status
@@ -66,16 +68,35 @@ pub(super) fn backup_status(
     status
 }
 
+/// `None` while the backup's Job may still be verifying it. The catalog lists a backup before that
+/// result, and is read again only seconds after the Job has ended.
+fn verification_result(
+    snapshot: &BackupSnapshot,
+    summary: &BackupSummary,
+) -> Option<VerificationResult> {
+    let listed = verification_status(summary.verification.as_ref()).result;
+    let mut records = snapshot.records.iter();
+    let record = records.find(|it| it.name_any() == summary.name);
+    // A later MySQLBackup can have the same name.
+    let status = record.and_then(|it| it.status.as_ref()).filter(|it| {
+        to_seconds(it.started_at.as_ref()).is_some_and(|start| start <= summary.taken_at)
+    });
+    match status.filter(|_| summary.verification.is_none()) {
+        Some(status) if !status.phase.is_finished() => None,
+        Some(status) => Some(status.verification.as_ref().map_or(listed, |it| it.result)),
+        None => Some(listed),
+    }
+}
+
 /// When the newest backup was taken. MySQLBackups count until the catalog is read again.
 fn last_success(snapshot: &BackupSnapshot, status: &ClusterBackupStatus) -> Option<i64> {
     let mut recorded = snapshot.finished();
     recorded.retain(|_| snapshot.current_catalog().is_none());
     let recorded = recorded.iter().filter_map(|(_, it)| it.taken_at.as_ref());
-    to_seconds(
-        recorded
-            .chain(status.newest.iter().map(|it| &it.taken_at))
-            .max(),
-    )
+    let shown = recorded.chain(status.newest.iter().map(|it| &it.taken_at));
+    // The status leaves out a backup that is being verified.
+    let listed = snapshot.archiver.catalog.iter().flat_map(|it| &it.backups);
+    to_seconds(shown.max()).max(listed.map(|it| it.taken_at).max())
 }
 
 pub(super) fn backed_up(
@@ -268,6 +289,30 @@ mod tests {
     fn reason(snapshot: &BackupSnapshot) -> String {
         let report = backed_up_after(snapshot, &BackupReport::default());
         report.conditions[0].reason.clone()
+    }
+
+    #[test]
+    fn a_verification_that_the_catalog_lacks_is_not_shown_as_skipped() {
+        use VerificationResult::{Passed, Skipped};
+        for (phase, started_at, expected) in [
+            (BackupPhase::Running, MIDNIGHT - 1, None),
+            (BackupPhase::Succeeded, MIDNIGHT - 1, Some(Passed)),
+            (BackupPhase::Succeeded, MIDNIGHT + 1, Some(Skipped)),
+        ] {
+            let mut snapshot = snapshot(MIDNIGHT + HOUR);
+            let mut record = finished("a", phase, started_at, None);
+            let status = std::sync::Arc::make_mut(&mut record).status.as_mut();
+            let passed = verification_status(Some(&Verification::default()));
+            status.unwrap().verification = phase.is_finished().then_some(passed);
+            snapshot.records = vec![record];
+            snapshot.archiver.catalog.as_mut().unwrap().backups = vec![BackupSummary {
+                name: "a".to_owned(),
+                ..summary(MIDNIGHT)
+            }];
+            let status = backup_status(&snapshot, String::new(), &BackupReport::default());
+            assert_eq!(status.newest.first().map(|it| it.verification), expected);
+            assert_eq!(last_success(&snapshot, &status), Some(MIDNIGHT));
+        }
     }
 
     #[test]

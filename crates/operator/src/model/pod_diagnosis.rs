@@ -39,6 +39,10 @@ pub(crate) fn diagnose_pod<'a>(
         let reason = NOT_STARTED_REASON.to_owned();
         return Some(PodDiagnosis { reason, message });
     };
+    if let Some(pvc) = unbound.iter().find(|pvc| pvc.has_missing_class) {
+        let message = pvc.message.clone();
+        return Some(PodDiagnosis { reason, message });
+    }
     // The scheduler reports unbound PVCs without their names or the cause.
     let text = message.to_lowercase();
     let mentions_pvcs = ["persistentvolumeclaim", "storageclass"]
@@ -62,6 +66,18 @@ struct UnboundPvc {
     message: String,
     /// Whether an event gives the cause.
     has_event: bool,
+    has_missing_class: bool,
+}
+
+/// The PVC's StorageClass, if the PersistentVolume controller reports that it does not exist.
+pub(crate) fn missing_class<'a>(
+    pvc: &'a PersistentVolumeClaim,
+    event_messages: &EventMessages,
+) -> Option<&'a str> {
+    let class = pvc.spec.as_ref()?.storage_class_name.as_deref()?;
+    let report = format!("storageclass.storage.k8s.io \"{class}\" not found");
+    let is_missing = event_messages.get(&pvc.uid()?)?.contains(&report);
+    is_missing.then_some(class)
 }
 
 fn unbound_pvcs<'a>(
@@ -85,8 +101,15 @@ fn unbound_pvcs<'a>(
         let event_message = event_messages.get(&pvc.uid().unwrap_or_default());
         let cause =
             event_message.map_or(String::new(), |event_message| format!(": {event_message}"));
+        let (name, missing) = (pvc.name_any(), missing_class(pvc, event_messages));
         UnboundPvc {
-            message: format!("PVC {} {class} is not bound{cause}", pvc.name_any()),
+            message: match missing {
+                Some(class) => {
+                    format!("StorageClass {class} does not exist, and no PersistentVolume matches PVC {name}")
+                }
+                None => format!("PVC {name} {class} is not bound{cause}"),
+            },
+            has_missing_class: missing.is_some(),
             has_event: event_message.is_some(),
         }
     });
@@ -361,6 +384,10 @@ mod tests {
         let cause = ("data-shop-0-0", "quota of disks.example is used up");
         let expected = format!("{expected}: {}", cause.1);
         assert_eq!(diagnose_with_pvcs(&pod, &[cause]), Some(expected));
+        let cause = (cause.0, r#"storageclass.storage.k8s.io "fast" not found"#);
+        let expected =
+            "StorageClass fast does not exist, and no PersistentVolume matches PVC data-shop-0-0";
+        assert_eq!(diagnose_with_pvcs(&pod, &[cause]).unwrap(), expected);
     }
 
     #[test]

@@ -95,6 +95,17 @@ fn an_unbound_pvc() {
 }
 
 #[test]
+fn a_storage_class_that_does_not_exist() {
+    let spec = json!({"storage": {"size": "1Gi", "storageClassName": "fsat"}});
+    let cluster = ClusterFixture::create("why-class", &spec);
+    cluster.poll_with_timeout(60, "a warning that names the class", || {
+        let list = run(plugin().args(["status", "-n", "e2e-why-class"])).unwrap();
+        list.contains(" Warning ") && list.contains("StorageClass fsat does not exist")
+    });
+    delete_cluster(&cluster);
+}
+
+#[test]
 fn an_expired_ca() {
     let cluster = ClusterFixture::create("why-certificate", &json!({}));
     cluster.wait_until_healthy();

@@ -6,9 +6,9 @@ use std::path::Path;
 use katazuke_core::{Plan, conditions, judge, plan};
 use serde_json::{Value, json};
 
-use super::narrative::sentences;
 use super::*;
 use crate::shared::fleet::fixtures::{self, now};
+use crate::shared::narrative::sentences;
 use crate::shared::text::ColorMode;
 
 const WORDS_MAX: usize = 150;
@@ -71,6 +71,17 @@ fn scenarios() -> impl Iterator<Item = String> {
         .into_iter()
         .map(|it| std::fs::read_to_string(it).unwrap());
     texts.map(|it| it.split_once("\n---\n").unwrap().0.to_owned())
+}
+
+#[test]
+fn an_offline_cluster_without_pods_has_no_unreachable_primary() {
+    let text = status_of(
+        "spec: replicas=1 mode=offline\nrecord: v=2 e=1 primary=0/a k=0\nshop-0: nopod\n",
+    );
+    assert!(
+        text.contains("offline") && !text.contains("unreachable"),
+        "{text}"
+    );
 }
 
 #[test]

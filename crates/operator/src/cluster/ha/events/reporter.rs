@@ -12,7 +12,7 @@ use katazuke_core::record::Ordinal;
 use super::approvals::rejected_annotation_event;
 use super::manual_fence::fenced_instances_from_status;
 use super::rollback_archives::{ArchiveEventContext, RollbackArchiveChange, archive_change_events};
-use super::situations::situation_change_event;
+use super::situations::{resume_event, situation_change_event};
 use super::{
     HaEvent, InstanceEventState, fallback_pin_event, instance_change_events,
     source_difference_event,
@@ -103,7 +103,7 @@ impl EventReporter {
             self.notices = stored.map_or_default(PublishedNotices::from_status);
             stored.and_then(|status| status.situation.as_deref())
         };
-        let mut events = Vec::new();
+        let mut events = Vec::from_iter(resume_event(previous, observed));
         events.extend(situation_change_event(previous, observed, judgement));
         events.extend(instance_change_events(
             observed,

@@ -1,6 +1,7 @@
 //! Events for changes of the cluster's situation.
 
 use api::Reason;
+use katazuke_core::observed::OperatingMode;
 use katazuke_core::{Judgement, Observed, Situation, is_only_instance_restarting};
 
 use super::{HaEvent, cluster_event};
@@ -31,8 +32,8 @@ pub(crate) fn situation_change_event(
         Situation::Unprotected => Reason::Unprotected,
         Situation::Degraded => Reason::ClusterDegraded,
         Situation::Healthy => Reason::ClusterHealthy,
+        Situation::Paused => Reason::ClusterPaused,
         Situation::Deleting
-        | Situation::Paused
         | Situation::Offline
         | Situation::Bootstrapping
         | Situation::FailingOver
@@ -41,6 +42,17 @@ pub(crate) fn situation_change_event(
         | Situation::Opening => return None,
     };
     Some(cluster_event(reason, judgement.why.clone()))
+}
+
+/// A deletion or an outdated record also ends the situation `Paused`, but is no resumption.
+pub(crate) fn resume_event(previous: Option<&str>, observed: &Observed) -> Option<HaEvent> {
+    let is_running = matches!(
+        observed.spec.mode,
+        OperatingMode::Run | OperatingMode::Offline
+    );
+    let message = "The operator manages the cluster again, because spec.paused is false.";
+    (previous == Some(Situation::Paused.as_str()) && is_running)
+        .then(|| cluster_event(Reason::ClusterResumed, message.to_owned()))
 }
 
 /// Whether a newly bootstrapped primary is starting for the first time. An adopted primary has
@@ -70,6 +82,27 @@ mod tests {
         assert_eq!(emitted("silent=1s outdated deleting"), None);
         assert_eq!(emitted("silent=1s outdated"), suspected);
         assert_eq!(emitted("silent=60s outdated deleting"), suspected);
+    }
+
+    #[test]
+    fn reports_the_beginning_and_the_end_of_a_pause_once() {
+        for (previous, mode, expected) in [
+            ("Healthy", "mode=paused", &[Reason::ClusterPaused][..]),
+            ("Paused", "mode=paused", &[]),
+            ("Paused", "mode=offline", &[Reason::ClusterResumed]),
+            ("Paused", "mode=deleting", &[]),
+            ("Offline", "mode=offline", &[]),
+        ] {
+            let snapshot = format!(
+                "spec: replicas=1 {mode}\nrecord: v=2 e=1 primary=0/a k=0\nshop-0: gated=a\n"
+            );
+            let observed = scenario::parse_snapshot(&snapshot).unwrap();
+            let judgement = judge(&observed);
+            let resumed = resume_event(Some(previous), &observed);
+            let entered = situation_change_event(Some(previous), &observed, &judgement);
+            let reasons = resumed.into_iter().chain(entered).map(|it| it.event.reason);
+            assert_eq!(Vec::from_iter(reasons), expected, "{previous} {mode}");
+        }
     }
 
     #[test]

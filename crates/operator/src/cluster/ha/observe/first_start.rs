@@ -23,6 +23,7 @@ use crate::model::first_volumes::{
     Expansion, class_of, has_never_started, has_scheduling_changed, has_unsuitable_volume,
     is_replaceable, was_never_bound,
 };
+use crate::model::pod_diagnosis::missing_class;
 use crate::model::pvc_usage::is_cluster_pvc;
 
 pub(super) fn observe_first_start(
@@ -77,6 +78,7 @@ fn observe_first_pvcs(
     FirstPvcs {
         outdated: outdated.collect(),
         unbound: stuck.map(|pvc| match class_of(pvc) {
+            Some(_) if missing_class(pvc, events).is_some() => UnboundPvc::WithMissingClass,
             Some(_) => UnboundPvc::WithClass,
             None => UnboundPvc::WithoutClass,
         }),

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use api::{MySQLClusterStatus, PROGRESSING, RESTORED, Reason, RestorePhase, RestoreStatus};
 use katazuke_core::conditions::Condition;
-use katazuke_core::observed::{Instance, Job, Mysqld, SourceState};
+use katazuke_core::observed::{Instance, Job, Mysqld, SourceState, UnboundPvc};
 use katazuke_core::replication::standby::source_link;
 use katazuke_core::{Observed, Situation, Version};
 use tokio::time::Instant;
@@ -210,7 +210,9 @@ fn has_fault(observed: &Observed, idle: Duration) -> bool {
                 | SourceState::Diverged { .. }
         )
     });
+    let pvcs = observed.first_start.never_started.as_ref();
     has_source_failed
+        || pvcs.is_some_and(|it| it.unbound == Some(UnboundPvc::WithMissingClass))
         || observed
             .instances
             .values()
@@ -290,6 +292,18 @@ mod tests {
             let snapshot = format!("record: v=0 e=0 k=0\nshop-0: {instance} never-served");
             let reason = reason_after(minutes, &snapshot, &BackupReport::default(), None);
             assert_eq!(reason, Some(expected), "{instance}");
+        }
+    }
+
+    #[test]
+    fn a_missing_storage_class_blocks_the_creation_at_once() {
+        for (unbound, expected) in [("", "Creating"), ("-with-missing-class", "Blocked")] {
+            let snapshot = format!(
+                "record: v=0 e=0 k=0\nfirst-pvcs: never-started unbound{unbound}\n\
+                 shop-0: noagent trouble=x reason=Unschedulable never-served"
+            );
+            let reason = reason_after(0, &snapshot, &BackupReport::default(), None);
+            assert_eq!(reason, Some(expected));
         }
     }
 
