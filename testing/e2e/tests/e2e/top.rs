@@ -111,6 +111,15 @@ fn names_blockers_and_slow_statements_without_their_values() {
     println!("{text}");
     assert!(text.starts_with(&format!("{replica}, replica of e2e-top/shop")));
     assert!(text.contains("Lock waits: none\n\nRunning statements: none"));
+    // The agent's polls are the only statements of a replica. Only a costly one may appear.
+    let snapshot = top(&cluster, &["--instance", replica, "--output=json"]);
+    let snapshot: Value = serde_json::from_str(&snapshot).unwrap();
+    for statement in rows(&snapshot, "statements") {
+        assert!(
+            statement["microseconds"].as_u64().unwrap() >= 100_000,
+            "{statement}"
+        );
+    }
 
     // A flush waits for every statement that has the table open.
     let (_reader, reader) = start("DO 1", "SELECT SLEEP(600) FROM orders");

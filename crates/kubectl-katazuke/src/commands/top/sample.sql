@@ -43,9 +43,11 @@ FROM (
   ) AS old ON old.id = CAST(counters.id AS BINARY)
   WHERE NOT schema_name <=> 'performance_schema'
 ) AS deltas
--- The agent polls without a default schema. A statement like its own is shown only if it is costly.
-WHERE calls > 0 AND NOT (schema_name IS NULL AND picoseconds < 1e11 AND digest_text REGEXP
-  '^(SHOW|SET|DO|SELECT (@@|[?]))|`(performance_schema|information_schema|mysql)` [.]')
+-- A statement like the agent's is shown only if it is costly. The agent has no default schema, and
+-- names no table or a system table. Its login check uses the application's schema.
+WHERE calls > 0 AND NOT (picoseconds < 1e11 AND (digest_text = 'DO ?' OR schema_name IS NULL AND (
+  digest_text REGEXP '^(SHOW|SET|DO|KILL) |`(performance_schema|information_schema|mysql)` [.]'
+  OR digest_text REGEXP '^SELECT ' AND digest_text NOT REGEXP ' FROM ')))
 ORDER BY picoseconds DESC LIMIT 20
 
 -- Sessions that run a statement or can hold a lock, oldest first.
