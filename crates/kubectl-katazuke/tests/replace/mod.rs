@@ -245,6 +245,21 @@ async fn wrong_key_time_quota_or_permission_changes_nothing() {
 }
 
 #[tokio::test]
+async fn waits_for_the_operator_after_the_protection_was_lifted() {
+    let world = World::new();
+    world.api.change(CLUSTERS, "shop", |it| {
+        it["spec"]["deletion"] = json!({"protection": false});
+    });
+    expect(
+        &world,
+        RESTORE,
+        0,
+        "Waiting for the operator to apply the spec",
+    )
+    .await;
+}
+
+#[tokio::test]
 async fn refuses_what_could_not_start_or_would_lose_data() {
     for (field, value, words) in [
         ("deletion", json!({"protection": true}), "protection"),

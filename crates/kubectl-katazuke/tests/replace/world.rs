@@ -155,6 +155,9 @@ impl World {
         self.api.change(CLUSTERS, "shop", |cluster| {
             cluster["status"]["situation"] = json!("Degraded");
             cluster["status"]["conditions"] = conditions();
+            if cluster["spec"]["image"] != "unchecked" {
+                cluster["status"]["observedGeneration"] = cluster["metadata"]["generation"].clone();
+            }
             if is_started {
                 cluster["status"]["ha"] = json!({
                     "version": 1, "epoch": 0, "k": 0, "watermark": "",

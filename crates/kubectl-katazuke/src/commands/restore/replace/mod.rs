@@ -34,6 +34,9 @@ use crate::shared::text::printable;
 
 pub(super) use request::Request;
 
+/// For how many polls the operator may not have seen the latest spec.
+const UNSEEN_POLLS_MAX: u32 = 15;
+
 /// What follows a pass.
 enum Next {
     Continue,
@@ -58,6 +61,7 @@ struct Replacement<'a, B> {
     has_seen_successor: bool,
     /// For how many polls the operator has reported a problem.
     problem_polls: u32,
+    unseen_polls: u32,
 }
 
 pub(super) async fn run(
@@ -79,6 +83,7 @@ pub(super) async fn run(
         is_following: false,
         has_seen_successor: false,
         problem_polls: 0,
+        unseen_polls: 0,
     };
     let successor = replacement.run_passes().await?;
     replacement.print_way_back(&successor).await?;
@@ -188,6 +193,16 @@ impl<B: Backend> Replacement<'_, B> {
             );
             self.print(&message).await?;
             return Ok(Next::Done(Box::new(live.cluster)));
+        }
+        // The guide's first step changes the spec, which the operator may not have seen yet.
+        let status = live.cluster.status.as_ref();
+        let is_seen =
+            status.and_then(|it| it.observed_generation) == live.cluster.metadata.generation;
+        if !is_seen && self.request.is_restore() && self.unseen_polls < UNSEEN_POLLS_MAX {
+            self.unseen_polls += 1;
+            return Ok(Next::Wait(
+                "Waiting for the operator to apply the spec.".to_owned(),
+            ));
         }
         self.check(&live).await?;
         self.check_series(&live.cluster).await?;
