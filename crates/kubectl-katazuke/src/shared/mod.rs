@@ -16,6 +16,7 @@ pub(crate) mod job;
 pub(crate) mod kubernetes;
 pub(crate) mod log_line;
 pub(crate) mod mysqld;
+pub(crate) mod narrative;
 pub(crate) mod objects;
 pub(crate) mod operator;
 pub(crate) mod output;

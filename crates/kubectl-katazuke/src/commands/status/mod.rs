@@ -4,7 +4,6 @@
 //! from the leading operator. If it is unreachable, only these two are missing.
 
 pub(crate) mod list;
-mod narrative;
 #[cfg(test)]
 mod tests;
 mod text;

@@ -7,12 +7,12 @@ use api::{
 use kube::ResourceExt;
 use wire::explanation::Explanation;
 
-use super::narrative::say_once;
 use crate::shared::backups::format_backup_summary;
 use crate::shared::cluster::find_condition;
 use crate::shared::explanation::words::next_steps;
 use crate::shared::fleet::problem::{Problem, follows_from_outage};
 use crate::shared::fleet::summary::situation_text;
+use crate::shared::narrative::{say_once, sentences};
 use crate::shared::text::{
     self, ColorMode, Severity, format_proxy, format_table, or_dash, printable,
 };
@@ -123,6 +123,12 @@ impl View<'_> {
             .collect()
     }
 
+    /// A warning that needs no action can last for years, so it gets one line instead of a paragraph.
+    fn is_shortened(&self, status: &MySQLClusterStatus, problem: &Problem) -> bool {
+        let is_warning = status.warnings.iter().any(|it| it.reason == problem.reason);
+        is_warning && problem.level == Level::Notice && !self.verbose
+    }
+
     fn paragraphs(&self, status: &MySQLClusterStatus) -> Vec<String> {
         let consequences = self.omitted_messages(status);
         // A deletion explains all the rest.
@@ -138,7 +144,10 @@ impl View<'_> {
             // `status.why` describes the situation, but not that a deletion is stuck.
             let is_stuck = it.reason == Reason::Deleting && it.level <= Level::Warning;
             let is_situation = Some(&it.reason) == status.situation.as_ref() && !is_stuck;
-            !is_situation && !consequences.contains(&&*it.message)
+            // The line `backup` says so.
+            let is_fact = it.reason == Reason::NoBackup && self.cluster.spec.backup.is_none();
+            !(is_situation || is_fact || self.is_shortened(status, it))
+                && !consequences.contains(&&*it.message)
         });
         messages.extend(problems.map(|problem| {
             let is_warning = status.warnings.iter().any(|it| it.reason == problem.reason);
@@ -241,6 +250,14 @@ impl View<'_> {
             ("drains", drains),
             ("backup", Some(format_backup_summary(cluster))),
         ];
+        let notices = self
+            .problems
+            .iter()
+            .filter(|it| self.is_shortened(status, it));
+        facts.extend(notices.map(|it| {
+            let summary = sentences(&it.message).next();
+            ("notice", summary.map(|it| format!("{it} See --verbose.")))
+        }));
         if self.verbose {
             let compared =
                 find_condition(cluster, api::INSTANCES_EQUAL).filter(|it| it.status != "False");

@@ -140,6 +140,12 @@ pub(crate) fn problems(
                        lasts, check that it is running.";
         problems.push(problem(no_operator, Reason::StatusOutdated.name(), message));
     }
+    if cluster.spec.backup.is_none() {
+        let advice = (Reason::NoBackup.level(), Runbook::BackupNeeded, "status");
+        let message =
+            "The cluster has no backups, so lost data cannot be restored. Set spec.backup.";
+        problems.push(problem(advice, Reason::NoBackup.name(), message));
+    }
     problems.sort_by_key(|problem| problem.level);
     problems
 }

@@ -385,6 +385,15 @@ fn creation_is_a_notice_until_it_stalls() {
 }
 
 #[test]
+fn a_cluster_without_backups_is_a_notice() {
+    let mut object = cluster("shop", "Healthy", &[]);
+    object["spec"]["backup"].take();
+    let summary = &summaries(&objects([object]))[0];
+    assert_eq!((summary.level, summary.ready), (Level::Notice, true));
+    assert!(summary.cause().starts_with("The cluster has no backups"));
+}
+
+#[test]
 fn the_list_shows_what_holds_up_a_creation() {
     for (why, expected) in [
         ("It waits. Cause: No image. Correct it.", "No image."),

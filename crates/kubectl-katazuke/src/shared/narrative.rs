@@ -26,7 +26,7 @@ impl Passage<'_> {
 }
 
 /// Returns the paragraphs. `instances` are the names that the messages can begin a sentence with.
-pub(super) fn say_once(messages: &[String], instances: &[&str]) -> Vec<String> {
+pub(crate) fn say_once(messages: &[String], instances: &[&str]) -> Vec<String> {
     let mut kept: Vec<Passage<'_>> = Vec::new();
     // The operator joins unrelated parts of `status.why` with this mark.
     for part in messages.iter().flat_map(|it| it.split(" · ")) {
@@ -86,7 +86,7 @@ fn passages<'a>(text: &'a str, instances: &[&'a str]) -> Vec<Passage<'a>> {
 }
 
 /// A period within a command or a quoted name ends no sentence.
-pub(super) fn sentences(text: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn sentences(text: &str) -> impl Iterator<Item = &str> {
     let ends = text.match_indices(". ").map(|(at, _)| at + 1);
     let ends = ends.filter(|at| text[..*at].matches('`').count().is_multiple_of(2));
     let mut start = 0;
