@@ -84,6 +84,15 @@ impl Browser {
         self.receive(|message| message["method"] == "Page.loadEventFired");
     }
 
+    /// Follows the link that has the focus, and returns once its page has loaded.
+    pub fn press_enter(&mut self) {
+        assert_eq!(self.evaluate("document.activeElement.tagName"), "A");
+        let key =
+            json!({"type": "keyDown", "key": "Enter", "windowsVirtualKeyCode": 13, "text": "\r"});
+        self.call("Input.dispatchKeyEvent", &key);
+        self.receive(|message| message["method"] == "Page.loadEventFired");
+    }
+
     /// Evaluates JavaScript as if after a click, and awaits its result.
     pub fn evaluate(&mut self, expression: &str) -> Value {
         let parameters = json!({"expression": expression, "returnByValue": true, "awaitPromise": true, "userGesture": true});

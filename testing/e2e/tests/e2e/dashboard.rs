@@ -71,7 +71,7 @@ fn follows_a_cluster_through_a_failover() {
     cluster.apply_spec(&json!({"replicas": 2}));
     let healthy = cluster.wait_until_healthy();
     browser.wait_for_text("2/2");
-    browser.wait_for_text("healthy");
+    browser.wait_for_text("The cluster has no backups");
     let link = browser.evaluate("document.querySelector('td a').href");
     browser.open(link.as_str().unwrap());
     let primary = healthy.primary().unwrap();
@@ -119,6 +119,71 @@ fn follows_a_cluster_through_a_failover() {
 
     drop(process);
     browser.wait_for_text("This page is out of date");
+}
+
+/// The lowest contrast of a badge's text with its background, as WCAG 2 defines it.
+const LOWEST_CONTRAST: &str = "{
+    const canvas = new OffscreenCanvas(1, 1).getContext('2d');
+    const luminance = (...layers) => {
+        for (const color of layers) { canvas.fillStyle = color; canvas.fillRect(0, 0, 1, 1); }
+        const [r, g, b] = [...canvas.getImageData(0, 0, 1, 1).data].map(it => ((it / 255 + 0.055) / 1.055) ** 2.4);
+        return 0.2126 * r + 0.7152 * g + 0.0722 * b + 0.05;
+    };
+    const badge = document.createElement('span');
+    document.body.append(badge);
+    Math.min(...['Critical', 'Warning', 'Notice', 'OK'].map(level => {
+        badge.className = 'badge ' + level;
+        const style = getComputedStyle(badge), page = getComputedStyle(document.body).backgroundColor;
+        return luminance(page, style.backgroundColor) / luminance(style.color);
+    }))
+}";
+
+#[test]
+fn works_by_keyboard_on_a_narrow_screen_and_leads_to_the_manual() {
+    let image = format!("localhost/{}:9.7", "x".repeat(100));
+    let cluster =
+        ClusterFixture::create("dashboard-use", &json!({"offline": true, "image": image}));
+    let (_process, url) = serve(plugin(), &["--namespace", "e2e-dashboard-use"]);
+    let mut browser = Browser::start();
+    browser.open(&url);
+    browser.wait_for_text("spec.offline");
+    browser.evaluate("document.querySelector('td a').focus()");
+    cluster.apply_spec(&json!({"replicas": 3, "image": image}));
+    browser.wait_for_text(&image);
+    browser.press_enter();
+    browser.wait_for_text("Topology");
+    let text = browser.wait_for_text("(like shop-1 and shop-2)");
+    let (state, _events) = text.split_once("\nEvents\n").unwrap();
+    assert_eq!(state.matches("is not running").count(), 1, "{state}");
+    browser.save_screenshots(&screenshot_folder(), "image");
+    assert!(browser.evaluate(LOWEST_CONTRAST).as_f64().unwrap() >= 4.5);
+
+    browser.evaluate("document.querySelector('.problem a').focus()");
+    browser.press_enter();
+    browser.wait_for_text("kubectl katazuke status shop -n e2e-dashboard-use");
+    browser.evaluate("document.querySelector('.manual a[href*=\"#\"]').focus()");
+    browser.press_enter();
+    let heading = browser.evaluate("document.querySelector(':target').innerText");
+    assert_eq!(heading, "A node or zone does not return");
+    browser.save_screenshots(&screenshot_folder(), "guide");
+
+    browser.open(&url);
+    browser.evaluate("filter.value = 'ok'; filter.dispatchEvent(new Event('input'))");
+    browser.wait_for_text("No cluster matches the filter.");
+    for (path, text) in [
+        ("docs/runbooks/Unknown.md", "The manual has no such page."),
+        ("unknown", "This page does not exist."),
+        (
+            "clusters/other/shop",
+            "shows only namespace e2e-dashboard-use",
+        ),
+        ("clusters/e2e-dashboard-use/shop/", "Topology"),
+    ] {
+        browser.open(&format!("{url}{path}"));
+        browser.wait_for_text(text);
+    }
+    cluster.delete();
+    browser.wait_for_text("This MySQLCluster was deleted");
 }
 
 #[test]
@@ -173,6 +238,8 @@ fn explains_a_denied_request_and_a_lost_api_server() {
     let text = browser.wait_for_text("the API server cannot be reached");
     assert!(text.contains("Not updated since") && text.contains("e2e-dashboard-denied/shop"));
     watch.wait_for_output("the API server cannot be reached");
+    let color = browser.evaluate("getComputedStyle(document.querySelector('.title')).filter");
+    assert_eq!(color, "grayscale(1)");
     browser.save_screenshots(&screenshot_folder(), "lost");
     drop(restart);
     cluster.delete();

@@ -13,7 +13,8 @@ use maud::{Markup, html};
 
 use super::axis::Axis;
 use super::backups;
-use super::layout::{badge, banner, command, problem, time};
+use super::layout::{badge, banner, command, page_banner, problem, time};
+use super::manual::runbook_link;
 use crate::shared::cluster::find_condition;
 use crate::shared::events::{TimelineEntry, entry_from_event, is_cluster_event};
 use crate::shared::fleet::feed::Feed;
@@ -39,15 +40,15 @@ pub(super) fn sections(
     let level = summary.as_ref().map_or(Level::Critical, |it| it.level);
     let cluster = object.and_then(|it| it.0.as_ref().ok());
     html! {
-        div { (banner(clusters)) }
+        (page_banner(clusters))
         div.title {
             h1 { span.muted { (namespace) "/" } (name) }
             @if let Some(summary) = &summary { (badge(summary.level, &summary.level.to_string())) }
         }
         @if let Some(summary) = &summary {
-            (overview(summary, context, now))
+            (overview(summary, cluster, context, now))
         } @else if clusters.objects.is_some() {
-            section { p { "This MySQLCluster does not exist, or is outside the selected namespace." } }
+            section { p { "This MySQLCluster was deleted, or has never existed." } }
         }
         @if let Some((cluster, status)) = cluster.and_then(|it| Some((it, it.status.as_ref()?))) {
             (topology(status, level))
@@ -59,7 +60,15 @@ pub(super) fn sections(
     }
 }
 
-fn overview(summary: &Summary, context: &str, now: Timestamp) -> Markup {
+fn overview(
+    summary: &Summary,
+    cluster: Option<&MySQLCluster>,
+    context: &str,
+    now: Timestamp,
+) -> Markup {
+    let status = cluster.and_then(|it| it.status.as_ref());
+    let instances = status.into_iter().flat_map(|it| &it.instances);
+    let instances: Vec<&str> = instances.map(|it| &*it.name).collect();
     let facts = [
         ("Situation", summary.situation_text()),
         ("Primary", or_dash(summary.primary.as_deref())),
@@ -72,7 +81,7 @@ fn overview(summary: &Summary, context: &str, now: Timestamp) -> Markup {
     html! {
         section #overview {
             dl { @for (title, value) in facts { div { dt { (title) } dd { (value) } } } }
-            @for it in &summary.problems { (problem(it, context)) }
+            @for it in &summary.problems { (problem(it, (&summary.namespace, &summary.name), &instances, context)) }
         }
     }
 }
@@ -81,6 +90,7 @@ fn overview(summary: &Summary, context: &str, now: Timestamp) -> Markup {
 fn topology(status: &MySQLClusterStatus, level: Level) -> Markup {
     let is_primary = |it: &&InstanceStatus| status.primary.as_ref() == Some(&it.name);
     let (primary, others): (Vec<_>, Vec<_>) = status.instances.iter().partition(is_primary);
+    let instance = |it| instance(it, level, status.why.as_deref().unwrap_or_default());
     let changes = [
         ("failover", &status.last_failover),
         ("switchover", &status.last_switchover),
@@ -89,8 +99,8 @@ fn topology(status: &MySQLClusterStatus, level: Level) -> Markup {
         section #topology {
             h2 { "Topology" }
             div.tree {
-                div { @for it in &primary { (instance(it, level)) } @if primary.is_empty() { div.instance.(level) { "No primary" } } }
-                @if !others.is_empty() { div.replicas { @for it in others { (instance(it, level)) } } }
+                div { @for it in &primary { (instance(it)) } @if primary.is_empty() { div.instance.(level) { "No primary" } } }
+                @if !others.is_empty() { div.replicas { @for it in others { (instance(it)) } } }
             }
             @for (kind, change) in changes {
                 @if let Some(change) = change {
@@ -106,7 +116,9 @@ fn topology(status: &MySQLClusterStatus, level: Level) -> Markup {
     }
 }
 
-fn instance(instance: &InstanceStatus, cluster_level: Level) -> Markup {
+/// Leaves out a message that is part of `why`, which the overview has.
+fn instance(instance: &InstanceStatus, cluster_level: Level, why: &str) -> Markup {
+    let message = instance.message.as_deref().filter(|it| !why.contains(it));
     let level = if instance.role.is_some() {
         Level::Ok
     } else if cluster_level == Level::Notice {
@@ -117,7 +129,7 @@ fn instance(instance: &InstanceStatus, cluster_level: Level) -> Markup {
     html! {
         div.instance.(level) {
             strong { (instance.name) } " " span.muted { (instance_situation(&instance.situation)) }
-            @if let Some(message) = &instance.message { p { (message) } }
+            @if let Some(message) = message { p { (message) } }
         }
     }
 }
@@ -280,7 +292,7 @@ fn game_day(run: &GameDayRun, context: &str) -> Markup {
                 @if let Some(at) = &status.finished_at { span.muted { (time(at.0)) " " } }
                 (status.why.as_deref().unwrap_or_default()) " "
                 @if level(status.verdict) <= Level::Warning {
-                    a href={ "runbooks/" (Runbook::GameDayFailed.name()) } { "Runbook" }
+                    (runbook_link(Runbook::GameDayFailed, Some((&namespace, &run.spec.run.cluster))))
                 }
             }
             p { @for drill in &status.drills { (badge(level(drill.verdict), &format!("{}: {}", drill.name, result(drill.verdict)))) " " } }

@@ -4,7 +4,8 @@ use api::MySQLCluster;
 use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
-use super::layout::{badge, banner};
+use super::layout::{badge, page_banner};
+use super::manual::runbook_link;
 use crate::shared::fleet::Scope;
 use crate::shared::fleet::feed::Feed;
 use crate::shared::fleet::summary::{Summary, Surroundings, count_levels, summaries};
@@ -20,7 +21,7 @@ pub(super) fn sections(
         .as_ref()
         .map(|it| summaries(it, surroundings, now));
     html! {
-        div { (banner(feed)) }
+        (page_banner(feed))
         div.title {
             h1 { "Clusters" @if let Some(namespace) = &scope.namespace { " in " (namespace) } }
             @for (level, count) in count_levels(clusters.as_deref().unwrap_or_default()) {
@@ -30,7 +31,7 @@ pub(super) fn sections(
         @match clusters.as_deref() {
             None => {}
             Some([]) => section { p { (scope.empty_message()) " A new one appears here at once." } }
-            Some(clusters) => section.stale[feed.failure.is_some()] {
+            Some(clusters) => section {
                 table #clusters {
                     thead { tr {
                         @for title in ["Cluster", "Level", "Ready", "Failover", "Equal", "Verified backup", "Maintenance", "Cause"] {
@@ -62,7 +63,7 @@ fn row(cluster: &Summary, now: Timestamp) -> Markup {
                 @if let Some((worst, others)) = cluster.problems.split_first() {
                     (cluster.cause()) " "
                     @if !others.is_empty() { span.muted { "(+" (others.len()) " more) " } }
-                    a href={ "runbooks/" (worst.runbook.name()) } { "Runbook" }
+                    (runbook_link(worst.runbook, Some((namespace, name))))
                 } @else {
                     span.muted { (cluster.situation_text()) }
                 }

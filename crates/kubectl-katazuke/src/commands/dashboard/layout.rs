@@ -4,8 +4,10 @@ use api::{Level, Runbook};
 use k8s_openapi::jiff::Timestamp;
 use maud::{DOCTYPE, Markup, html};
 
+use super::manual::runbook_link;
 use crate::shared::fleet::feed::Feed;
 use crate::shared::fleet::problem::Problem;
+use crate::shared::narrative::say_once;
 use crate::shared::text::context_reminder;
 
 pub(super) fn page(token: &str, title: &str, notice: Option<&str>, sections: &Markup) -> Markup {
@@ -30,11 +32,11 @@ pub(super) fn page(token: &str, title: &str, notice: Option<&str>, sections: &Ma
                     "This page is out of date, because kubectl katazuke dashboard does not respond. "
                     "Run it again, and open the address that it prints."
                 }
-                main {
+                main tabindex="-1" {
                     div {
                         @if let Some(notice) = notice {
                             p.banner role="alert" {
-                                (notice) " " a href={ "runbooks/" (Runbook::OperatorNotLeading.name()) } { "Runbook" }
+                                (notice) " " (runbook_link(Runbook::OperatorNotLeading, None))
                             }
                         }
                     }
@@ -56,6 +58,11 @@ pub(super) fn banner<K>(feed: &Feed<K>) -> Markup {
     }
 }
 
+/// Like [`banner`], for the feed that the whole page shows. A failure takes the color from what follows.
+pub(super) fn page_banner<K>(feed: &Feed<K>) -> Markup {
+    html! { div.outdated[feed.failure.is_some()] { (banner(feed)) } }
+}
+
 pub(super) fn badge(level: Level, text: &str) -> Markup {
     html! { span.badge.(level) { (text) } }
 }
@@ -64,12 +71,18 @@ pub(super) fn command(text: &str) -> Markup {
     html! { div.command { code { (text) } button type="button" { "Copy" } } }
 }
 
-pub(super) fn problem(problem: &Problem, context: &str) -> Markup {
+pub(super) fn problem(
+    problem: &Problem,
+    cluster: (&str, &str),
+    instances: &[&str],
+    context: &str,
+) -> Markup {
+    let message = say_once(std::slice::from_ref(&problem.message), instances).join(" ");
     html! {
         div.problem.(problem.level) {
             p {
-                strong { (problem.reason) } " " (problem.message) " "
-                a href={ "runbooks/" (problem.runbook.name()) } { "Runbook" }
+                strong { (problem.reason) } " " (message) " "
+                (runbook_link(problem.runbook, Some(cluster)))
             }
             @if let Some(reminder) = context_reminder(&problem.message, context) { p { (reminder) } }
             (command(&format!("{}{context}", problem.command)))

@@ -8,7 +8,7 @@ mod backups;
 mod cluster;
 mod fleet;
 mod layout;
-mod runbook;
+mod manual;
 mod server;
 #[cfg(test)]
 mod tests;

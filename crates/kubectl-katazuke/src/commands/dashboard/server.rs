@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use api::{GameDayRun, MySQLCluster, Runbook};
+use api::{GameDayRun, MySQLCluster};
 use axum::Router;
 use axum::extract::{Path, Request, State};
-use axum::http::StatusCode;
 use axum::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, REFERRER_POLICY,
     X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::uri::Authority;
+use axum::http::{StatusCode, Uri};
 use axum::middleware::{self, Next};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::get;
@@ -18,11 +18,11 @@ use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::jiff::Timestamp;
-use maud::Markup;
+use maud::{Markup, html};
 use subtle::ConstantTimeEq;
 use tokio::sync::watch::Receiver;
 
-use super::{cluster, fleet, layout, runbook};
+use super::{cluster, fleet, layout, manual};
 use crate::shared::fleet::Scope;
 use crate::shared::fleet::feed::Feed;
 use crate::shared::fleet::operator::stopped_notice;
@@ -59,7 +59,11 @@ pub(super) fn router(site: Site) -> Router {
             &format!("{root}/clusters/{{namespace}}/{{name}}"),
             get(cluster_page),
         )
-        .route(&format!("{root}/runbooks/{{name}}"), get(runbook_page))
+        .route(
+            &format!("{root}/clusters/{{namespace}}/{{name}}/docs/{{*path}}"),
+            get(manual_page_for_cluster),
+        )
+        .route(&format!("{root}/docs/{{*path}}"), get(manual_page))
         .route(
             &format!("{root}/page.css"),
             asset("text/css", include_str!("assets/page.css")),
@@ -68,6 +72,7 @@ pub(super) fn router(site: Site) -> Router {
             &format!("{root}/page.js"),
             asset("text/javascript", include_str!("assets/page.js")),
         )
+        .fallback(unknown_page)
         .layer(middleware::from_fn_with_state(site.clone(), guard))
         .with_state(site)
 }
@@ -103,6 +108,23 @@ impl Site {
         );
         Html(layout::page(&self.token, title, stopped.as_deref(), sections).into_string())
     }
+
+    fn not_found(&self, message: &str) -> Response {
+        let sections = html! { section { p { (message) " " a href="." { "Show all clusters" } } } };
+        (StatusCode::NOT_FOUND, self.page("Not found", &sections)).into_response()
+    }
+
+    fn manual(&self, path: &str, cluster: Option<(&str, &str)>) -> Response {
+        let subject = &manual::Subject {
+            cluster,
+            operator_namespace: &self.scope.operator_namespace,
+            context_option: &self.context_option,
+        };
+        match manual::section(path.trim_end_matches('/'), subject) {
+            Some(section) => self.page(path, &section).into_response(),
+            None => self.not_found("The manual has no such page."),
+        }
+    }
 }
 
 async fn fleet_page(State(site): Shared) -> Html<String> {
@@ -118,7 +140,10 @@ async fn fleet_page(State(site): Shared) -> Html<String> {
     site.page("Clusters", &sections)
 }
 
-async fn cluster_page(State(site): Shared, Path(key): Path<(String, String)>) -> Html<String> {
+async fn cluster_page(State(site): Shared, Path(key): Path<(String, String)>) -> Response {
+    if let Some(namespace) = site.scope.namespace.as_ref().filter(|it| **it != key.0) {
+        return site.not_found(&format!("This dashboard shows only namespace {namespace}."));
+    }
     let sections = cluster::sections(
         &key,
         &site.context_option,
@@ -132,12 +157,27 @@ async fn cluster_page(State(site): Shared, Path(key): Path<(String, String)>) ->
         Timestamp::now(),
     );
     site.page(&format!("{}/{}", key.0, key.1), &sections)
+        .into_response()
 }
 
-async fn runbook_page(
+async fn manual_page(State(site): Shared, Path(path): Path<String>) -> Response {
+    site.manual(&path, None)
+}
+
+async fn manual_page_for_cluster(
     State(site): Shared,
-    Path(name): Path<String>,
-) -> Result<Html<String>, StatusCode> {
-    let found = Runbook::find(&name).ok_or(StatusCode::NOT_FOUND)?;
-    Ok(site.page(&name, &runbook::section(found)))
+    Path((namespace, name, path)): Path<(String, String, String)>,
+) -> Response {
+    let key = &(namespace, name);
+    // The address could put any text into a command. A cluster's name is safe in a shell.
+    let exists = (site.clusters.borrow().objects.as_ref()).is_some_and(|it| it.contains_key(key));
+    site.manual(&path, exists.then_some((&key.0, &key.1)))
+}
+
+/// The guard has checked that the path begins with the token, so the redirect stays on this site.
+async fn unknown_page(State(site): Shared, uri: Uri) -> Response {
+    match uri.path().strip_suffix('/') {
+        Some(path) => Redirect::temporary(path).into_response(),
+        None => site.not_found("This page does not exist."),
+    }
 }

@@ -3,7 +3,7 @@
 use api::{Level, Runbook};
 use serde_json::{Value, json};
 
-use super::{backups, cluster, runbook};
+use super::{backups, cluster, manual};
 use crate::shared::fleet::feed::Feed;
 use crate::shared::fleet::fixtures::{cluster as healthy, now, objects};
 use crate::shared::fleet::summary::Surroundings;
@@ -89,16 +89,54 @@ fn a_migration_shows_its_step_lag_and_comparison() {
 }
 
 #[test]
-fn runbooks_link_only_to_embedded_runbooks() {
+fn every_link_of_a_runbook_leads_to_an_embedded_heading() {
     let mut links = 0;
     for runbook in <Runbook as strum::VariantArray>::VARIANTS {
-        let page = runbook::section(*runbook).into_string();
-        assert_eq!(page.matches("<a ").count(), page.matches("</a>").count());
-        for link in page.split("href=\"").skip(1) {
-            let name = link.split('"').next().unwrap().strip_prefix("runbooks/");
-            assert!(name.and_then(Runbook::find).is_some(), "{link}");
+        let path = format!("runbooks/{}.md", runbook.name());
+        let page = manual::section(&path, &manual::Subject::default())
+            .unwrap()
+            .into_string();
+        assert!(!page.contains(".md)"), "{page}");
+        for link in page.split("href=\"docs/").skip(1) {
+            let link = link.split('"').next().unwrap();
+            let (path, fragment) = link.split_once('#').unwrap_or((link, ""));
+            let target = manual::section(path, &manual::Subject::default())
+                .unwrap()
+                .into_string();
+            let has_heading = target.contains(&format!("id=\"{fragment}\""));
+            assert!(fragment.is_empty() || has_heading, "{link}");
             links += 1;
         }
     }
-    assert!(links > 0);
+    assert!(links > 30);
+}
+
+#[test]
+fn a_runbook_names_the_cluster_and_its_context() {
+    let subject = manual::Subject {
+        cluster: Some(("shop", "db")),
+        operator_namespace: "system",
+        context_option: " --context eu",
+    };
+    for (path, expected) in [
+        (
+            "runbooks/KatazukeCertificateEnding.md",
+            "kubectl -n shop --context eu delete secret db-ca",
+        ),
+        (
+            "runbooks/KatazukeOperatorNotLeading.md",
+            "kubectl -n system --context eu describe pods",
+        ),
+        (
+            "runbooks/KatazukeDiskFilling.md",
+            "href=\"clusters/shop/db/docs/guide/storage.md#log-space\"",
+        ),
+        (
+            "guide/restore.md",
+            "kubectl katazuke restore shop --replace",
+        ),
+    ] {
+        let page = manual::section(path, &subject).unwrap().into_string();
+        assert!(page.contains(expected), "{expected} is not in {page}");
+    }
 }

@@ -9,6 +9,8 @@ const filter = /** @type {HTMLInputElement} */ (
 );
 /** The markup that each section was created from, before any filtering. */
 let shown = Array.from(main.children, (section) => section.outerHTML);
+const FOCUSABLE = "a, button, .scroll";
+const LEVELS = ["critical", "warning", "notice", "ok"];
 let lastResponse = "";
 let isLoading = false;
 
@@ -18,8 +20,14 @@ function applyFilter() {
   const rows = main.querySelectorAll("#clusters tbody tr");
   let matches = 0;
   for (const row of rows) {
-    const text = (row.textContent ?? "").toLowerCase();
-    const isMatch = words.every((word) => text.includes(word));
+    const cells = Array.from(row.children, (cell) =>
+      (cell.textContent ?? "").replace(/Runbook$/, "").toLowerCase(),
+    );
+    const isMatch = words.every((word) =>
+      LEVELS.includes(word)
+        ? cells[1] === word
+        : cells.some((cell) => cell.includes(word)),
+    );
     row.toggleAttribute("hidden", !isMatch);
     matches += Number(isMatch);
   }
@@ -27,7 +35,39 @@ function applyFilter() {
 }
 
 /**
- * Replaces only the sections that differ, so that the others keep their focus and selection.
+ * What identifies a link, a button or a scrolling area, wherever an update moves it.
+ * @param {Element} element
+ * @returns {string}
+ */
+function identity(element) {
+  const command = element.closest(".command")?.firstChild?.textContent;
+  return element.getAttribute("href") ?? command ?? element.className;
+}
+
+/**
+ * Returns a function that gives the focus to the successor of the element that has it now. If
+ * that is gone, the first link of its row gets it, or else the page.
+ * @returns {() => void}
+ */
+function rememberFocus() {
+  const focused = document.activeElement;
+  if (!focused || !main.contains(focused)) return () => {};
+  /** @type {(element: Element) => Element[]} */
+  const twins = (element) =>
+    Array.from(main.querySelectorAll(FOCUSABLE)).filter(
+      (other) => identity(other) === identity(element),
+    );
+  const position = twins(focused).indexOf(focused);
+  const rowLink = focused.closest("tr")?.querySelector("a") ?? focused;
+  return () => {
+    if (focused.isConnected) return;
+    const next = twins(focused)[position] ?? twins(rowLink)[0] ?? main;
+    if (next instanceof HTMLElement) next.focus({ preventScroll: true });
+  };
+}
+
+/**
+ * Replaces only the sections that differ, so that the others keep their selection.
  * @param {string} page
  * @returns {void}
  */
@@ -36,6 +76,7 @@ function show(page) {
   const sections = Array.from(parsed.querySelectorAll("main > *"));
   const markup = sections.map((section) => section.outerHTML);
   const old = Array.from(main.children);
+  const restoreFocus = rememberFocus();
   sections.forEach((section, index) => {
     if (index >= old.length) {
       main.append(section);
@@ -49,6 +90,7 @@ function show(page) {
   for (const section of old.slice(sections.length)) section.remove();
   shown = markup;
   applyFilter();
+  restoreFocus();
 }
 
 /** @returns {Promise<string | null>} */
@@ -56,7 +98,8 @@ async function load() {
   try {
     const signal = AbortSignal.timeout(TIMEOUT_MILLISECONDS);
     const response = await fetch(location.href, { signal });
-    return response.ok ? await response.text() : null;
+    const isPage = response.ok || response.status === 404;
+    return isPage ? await response.text() : null;
   } catch {
     return null;
   }
