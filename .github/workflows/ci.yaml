@@ -31,6 +31,9 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v6
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: hack/site/build
 
   demo:

@@ -14,7 +14,15 @@ validation:
 not_in_nav: /repository/
 
 # pages.py takes the navigation from docs/README.md.
-hooks: [pages.py, github_markdown.py, schemas.py]
+hooks: [pages.py, github_markdown.py, schemas.py, scripts.py]
+
+plugins:
+  - search:
+      pipeline: [trimmer, stopWordFilter, stemmer]
+      # The same words as in stem.js.
+      separator: '(?:&\w+;|[^\w.]|\.(?!\d))+'
+      fields:
+        title: {boost: 10}
 
 theme:
   name: material

@@ -249,7 +249,12 @@ fn full(tier: Tier) -> Vec<Step> {
             step("verify", 10, mysqld("lost_writes", &[], 2)),
         ],
         Tier::Conformance => quick_and(&[step("MySQL model", 20, mysqld("model", &[], 1))]),
-        Tier::Alerts | Tier::Packaging => quick(tier),
+        Tier::Alerts => quick(tier),
+        Tier::Packaging => quick_and(&[step(
+            "site",
+            10,
+            tests("e2e", &["site::"], 1, Fixture::None),
+        )]),
         Tier::Apiserver => {
             let oldest = OnOldestKubernetes("test --tier apiserver");
             quick_and(&[step("oldest Kubernetes", 30, oldest)])

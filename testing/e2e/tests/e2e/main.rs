@@ -53,6 +53,7 @@ mod replace;
 mod rollout;
 mod rotation;
 mod scratch;
+mod site;
 mod slow_routing;
 mod standby;
 mod storage;
