@@ -3319,7 +3319,7 @@ spec:
                     maxItems: 256
                     type: array
                   volumes:
-                    description: Additional volumes. An emptyDir or ephemeral volume named tmp replaces mysqld's temporary directory, by default an emptyDir limited to twice storage.size and at least 10Gi.
+                    description: Additional volumes. An emptyDir or ephemeral volume named tmp replaces mysqld's temporary directory, by default an emptyDir limited to twice storage.size, or twice autoExpand.maxSize if that is set, and at least 10Gi.
                     items:
                       properties:
                         awsElasticBlockStore:

@@ -65,7 +65,7 @@ pub struct PodTemplate {
     /// Init containers, which run after the one that installs the agent. Set restartPolicy: Always for a sidecar that must outlive mysqld, such as a network proxy.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub init_containers: Vec<Container>,
-    /// Additional volumes. An emptyDir or ephemeral volume named tmp replaces mysqld's temporary directory, by default an emptyDir limited to twice storage.size and at least 10Gi.
+    /// Additional volumes. An emptyDir or ephemeral volume named tmp replaces mysqld's temporary directory, by default an emptyDir limited to twice storage.size, or twice autoExpand.maxSize if that is set, and at least 10Gi.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<Volume>,
     /// Additional volume mounts of the mysqld container.

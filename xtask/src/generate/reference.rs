@@ -25,7 +25,7 @@ pub(super) fn render_page(crd: &CustomResourceDefinition) -> String {
             if let Some(found) = found {
                 let _ = writeln!(page, "\n## {part}");
                 write_rules(found, &mut page);
-                write_fields(found, part, &mut page);
+                write_fields(found, part, &mut Vec::new(), &mut page);
             }
         }
     }
@@ -36,14 +36,29 @@ pub(super) fn render_page(crd: &CustomResourceDefinition) -> String {
 const HA_RECORD: &str = "status.ha";
 
 /// Fields whose subfields are documented in the Kubernetes API reference.
-const KUBERNETES_TYPES: [&str; 4] = [
+const KUBERNETES_TYPES: [&str; 5] = [
     "affinity",
+    "allowFrom",
     "conditions",
     "tolerations",
     "topologySpreadConstraints",
 ];
 
-fn write_fields(schema: &JSONSchemaProps, path: &str, page: &mut String) {
+/// `written` has the objects on the page with their paths. A large one that is repeated refers to the first.
+fn write_fields<'a>(
+    schema: &'a JSONSchemaProps,
+    path: &str,
+    written: &mut Vec<(&'a JSONSchemaProps, String)>,
+    page: &mut String,
+) {
+    if schema.properties.as_ref().is_some_and(|it| it.len() > 2) {
+        let mut earlier = written.iter();
+        if let Some((_, first)) = earlier.find(|it| it.0.properties == schema.properties) {
+            let _ = writeln!(page, "\nIt has the fields of `{first}`.");
+            return;
+        }
+        written.push((schema, path.to_owned()));
+    }
     for (name, field) in schema.properties.iter().flatten() {
         let path = format!("{path}.{name}");
         let default = field
@@ -64,9 +79,9 @@ fn write_fields(schema: &JSONSchemaProps, path: &str, page: &mut String) {
         if path == HA_RECORD {
             page.push_str("See the [protocol](../internals/clustering.md), and `kubectl explain` for its fields.\n");
         } else if !KUBERNETES_TYPES.contains(&name) && !api::EMBEDDED_POD_FIELDS.contains(&name) {
-            write_fields(field, &path, page);
+            write_fields(field, &path, written, page);
             if let Some(items) = items {
-                write_fields(items, &format!("{path}[]"), page);
+                write_fields(items, &format!("{path}[]"), written, page);
             }
         }
     }
