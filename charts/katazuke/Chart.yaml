@@ -36,7 +36,7 @@ annotations:
   artifacthub.io/operator: 'true'
   artifacthub.io/operatorCapabilities: Deep Insights
 apiVersion: v2
-appVersion: 0.6.0-dev
+appVersion: 0.6.0
 description: A Kubernetes operator for MySQL with lossless automatic failover
 keywords:
 - mysql
@@ -48,4 +48,4 @@ keywords:
 kubeVersion: '>=1.32.0-0'
 name: katazuke
 type: application
-version: 0.6.0-dev
+version: 0.6.0
