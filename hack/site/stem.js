@@ -18,5 +18,8 @@ addEventListener("message", ({ data: message }) => {
   /** @type {string[]} */
   const words = message.data.toLowerCase().match(/(?:\w|\.(?=\d))+/g) ?? [];
   const tokens = words.map((word) => new lunr.Token(word));
-  message.data = tokens.filter(lunr.stopWordFilter).map((token) => lunr.stemmer(token)).join(" ");
+  message.data = tokens
+    .filter(lunr.stopWordFilter)
+    .map((token) => lunr.stemmer(token))
+    .join(" ");
 });

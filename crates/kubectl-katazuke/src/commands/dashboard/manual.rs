@@ -89,6 +89,10 @@ pub(super) fn section(path: &str, subject: &Subject<'_>) -> Option<Markup> {
     let (mut outside, mut is_in_code) = (None, false);
     for index in 0..events.len() {
         let (event, rest) = events[index..].split_first_mut()?;
+        #[expect(
+            clippy::wildcard_enum_match_arm,
+            reason = "other events are rendered unchanged"
+        )]
         match event {
             Event::Start(Tag::Heading { id, .. }) => *id = Some(fragment(rest).into()),
             Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) => {

@@ -146,8 +146,8 @@ impl View<'_> {
             let is_situation = Some(&it.reason) == status.situation.as_ref() && !is_stuck;
             // The line `backup` says so.
             let is_fact = it.reason == Reason::NoBackup && self.cluster.spec.backup.is_none();
-            !(is_situation || is_fact || self.is_shortened(status, it))
-                && !consequences.contains(&&*it.message)
+            let is_omitted = self.is_shortened(status, it) || consequences.contains(&&*it.message);
+            !(is_situation || is_fact || is_omitted)
         });
         messages.extend(problems.map(|problem| {
             let is_warning = status.warnings.iter().any(|it| it.reason == problem.reason);
