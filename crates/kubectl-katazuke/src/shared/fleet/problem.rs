@@ -165,12 +165,20 @@ pub(crate) fn follows_from_outage(condition: &Condition) -> bool {
 fn situation_advice(cluster: &MySQLCluster, situation: &str) -> Option<Advice> {
     let is_available = find_condition(cluster, "Available").is_some_and(|it| it.status == "True");
     let ready = find_condition(cluster, "Ready");
+    let restored = find_condition(cluster, api::RESTORED);
     let runbook = match Reason::find(situation) {
         Some(Reason::Healthy) if is_available => return None,
         Some(Reason::Paused) if is_available || cluster.spec.offline => {
             return Some(advise(Reason::Paused, "resume"));
         }
         Some(Reason::Paused) => None,
+        Some(Reason::Bootstrapping) if restored.is_some_and(|it| it.status == "False") => {
+            return Some((
+                Reason::Bootstrapping.level(),
+                Runbook::RestoreFailed,
+                "status",
+            ));
+        }
         Some(reason @ (Reason::Offline | Reason::Deleting | Reason::Bootstrapping)) => {
             return Some(advise(reason, "status"));
         }

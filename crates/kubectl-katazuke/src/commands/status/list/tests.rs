@@ -385,6 +385,16 @@ fn creation_is_a_notice_until_it_stalls() {
 }
 
 #[test]
+fn a_creation_whose_restore_fails_leads_to_that_runbook() {
+    let failed = ["Restored", "False", "StoreUnavailable", "No bucket."];
+    let clusters = objects([cluster("shop", "Bootstrapping", &[failed])]);
+    assert_eq!(
+        summaries(&clusters)[0].problems[0].runbook,
+        Runbook::RestoreFailed
+    );
+}
+
+#[test]
 fn a_cluster_without_backups_is_a_notice() {
     let mut object = cluster("shop", "Healthy", &[]);
     object["spec"]["backup"].take();
