@@ -33,7 +33,8 @@ fn the_commands_of_the_tutorial_work_as_described() {
     let row = reader.output_of("SELECT");
     assert!(has_line(row, &[after_failover, "teapot"]), "{row}");
     let fleet = reader.output_of("status -A");
-    assert!(has_line(fleet, &["default/shop", "healthy"]), "{fleet}");
+    let row = ["default/shop", "Notice", "3/3", "backups,"];
+    assert!(has_line(fleet, &row), "{fleet}");
     assert_eq!(&primary(), after_switchover);
     let help = run(&mut reader.shell("kubectl katazuke dashboard --help")).unwrap();
     assert!(help.contains("kubectl katazuke dashboard"), "{help}");
