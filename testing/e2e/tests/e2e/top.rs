@@ -112,7 +112,10 @@ fn names_blockers_and_slow_statements_without_their_values() {
     assert!(text.starts_with(&format!("{replica}, replica of e2e-top/shop")));
     assert!(text.contains("Lock waits: none\n\nRunning statements: none"));
     // The agent's polls are the only statements of a replica. Only a costly one may appear.
-    let snapshot = top(&cluster, &["--instance", replica, "--output=json"]);
+    // The interval includes a login check.
+    let mut command = cluster.plugin_command("top");
+    command.args(["--instance", replica, "--interval=12", "--output=json"]);
+    let snapshot = testbed::host::run(&mut command).unwrap();
     let snapshot: Value = serde_json::from_str(&snapshot).unwrap();
     for statement in rows(&snapshot, "statements") {
         assert!(
