@@ -157,6 +157,11 @@ impl History {
             4 => format!("UPDATE {name} SET a=a MOD 2, b=NULL"),
             _ => format!("UPDATE {name} SET b='bad'; DELETE FROM {name} WHERE id>{end}"),
         };
+        // Another session, or the end of a segment, can come between any two statements. A row that
+        // both damage is then saved twice.
+        let other = "; SET gtid_next=AUTOMATIC; INSERT INTO fired () VALUES (); \
+            SET gtid_next='AUTOMATIC:bad';";
+        let script = script.replacen(';', other, end as usize % 2);
         mistake(client, &format!("SET timestamp=1700000000; {script}")).await
     }
 
@@ -288,15 +293,16 @@ async fn each_row_equals_the_twins_or_is_reported() {
         let reported = |name: &str| report.tables.iter().find(|it| it.table.contains(name));
         let mut saved = tables.clone();
         saved.retain(|it| reported(&it.name).is_some());
-        let left = read(client, &database, &saved, "katazuke_state<>'restored'").await;
-        assert_eq!(
-            report
-                .tables
-                .iter()
-                .map(recovery::TableReport::left)
-                .sum::<u64>(),
-            left.len() as u64
-        );
+        let is_not_back = "katazuke_state<>'restored'";
+        let left = read(client, &database, &saved, is_not_back).await;
+        // A key can have several saved versions, and each one counts.
+        for table in &report.tables {
+            let count = format!(
+                "SELECT COUNT(*) FROM {} WHERE {is_not_back}",
+                table.saved_in
+            );
+            assert_eq!(table.left(), client.value::<u64>(&count).await);
+        }
         let twin = read(client, "twin", &tables, "TRUE").await;
         let after = read(client, "shop", &tables, "TRUE").await;
         let keys: BTreeSet<_> = [&original, &before, &twin, &after]
