@@ -99,11 +99,7 @@ impl Build<'_> {
             } else {
                 finish::disable_events(&mut server).await?
             };
-            let warnings = [
-                finish::describe_converted(&converted),
-                disabled,
-                finish::describe_prepared_transactions(&mut server).await?,
-            ];
+            let warnings = [finish::describe_converted(&converted), disabled];
             Ok((converted, warnings.into_iter().flatten().collect()))
         };
         let (incomplete_tables, warnings) = finished.await.map_err(finish::classify)?;

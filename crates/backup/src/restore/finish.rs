@@ -8,7 +8,7 @@ use std::{
 
 use futures::future::try_join_all;
 use mysql_async::{Row, prelude::Queryable};
-use session::{UNUSABLE_PASSWORD_HASH, code::ER_LOCK_WAIT_TIMEOUT, column_texts};
+use session::{code::ER_LOCK_WAIT_TIMEOUT, column_texts};
 use syntax::{quote, system_databases::SYSTEM_DATABASES_SQL};
 
 use crate::{
@@ -143,26 +143,6 @@ pub(super) async fn disable_events(server: &mut Server) -> Result<Option<String>
             shorten(&names.join(", "), NAMES_BYTES_MAX)
         )
     }))
-}
-
-/// Keeps the accounts, which stored programs need as definers. `ALTER USER` would fail for a plugin that
-/// is not loaded, and the next start reads these tables anyway.
-pub(super) async fn remove_passwords(server: &mut Server) -> Result<(), BackupError> {
-    // Another plugin may check the password elsewhere, as in LDAP. Roles and the accounts that log
-    // in with a certificate have no password.
-    let primary = format!(
-        "UPDATE mysql.user SET plugin='caching_sha2_password', \
-         authentication_string='{UNUSABLE_PASSWORD_HASH}' \
-         WHERE authentication_string <> '' OR plugin <> 'caching_sha2_password'"
-    );
-    let others = "UPDATE mysql.user SET user_attributes=JSON_REMOVE(user_attributes, \
-         '$.additional_password', '$.multi_factor_authentication')";
-    let history = "DELETE FROM mysql.password_history";
-    let federated = "UPDATE mysql.servers SET password=''";
-    for statement in [&primary, others, history, federated] {
-        server.execute(statement).await?;
-    }
-    Ok(())
 }
 
 async fn prepared_transactions(server: &mut Server) -> Result<Option<String>, BackupError> {

@@ -9,6 +9,7 @@ mod labels;
 pub(crate) mod locate;
 mod merge;
 mod overtaken;
+mod passwords;
 pub(crate) mod plan;
 mod relay_logs;
 pub(crate) mod replay;
@@ -134,9 +135,12 @@ async fn build(
     };
     let mut built = build.run(workspace, progress).await?;
     if options.remove_passwords {
-        finish::remove_passwords(&mut built.server).await?;
+        passwords::remove(built.server, &workspace.datadir()).await?;
+    } else {
+        let prepared = finish::describe_prepared_transactions(&mut built.server).await?;
+        built.warnings.extend(prepared);
+        built.server.shut_down().await?;
     }
-    built.server.shut_down().await?;
     let replayed = plan.gtids.subtract(&manifest.gtids).count();
     Ok(RestoreSummary {
         backup: manifest.id.clone(),

@@ -4,8 +4,9 @@ use wire::Command;
 
 use super::{archive, assert_contains, insert, start_archiving};
 use crate::tier::backup::{Backups, start_agent, unstarted_cluster};
+use crate::tier::sql::{Sql, run_as_admin};
 use crate::tier::wait::{wait_until, wait_until_applied};
-use crate::tier::{Cluster, sql::run_as_admin, wrappers::client_program};
+use crate::tier::{Cluster, wrappers::client_program};
 
 const BEFORE_BACKUP: &str = "CREATE DATABASE `o'ther`; CREATE TABLE `o'ther`.t (id INT PRIMARY KEY); \
     CREATE TABLE shop.cache (id INT PRIMARY KEY, v INT) ENGINE=MEMORY; \
@@ -114,17 +115,30 @@ async fn kept_events_have_the_status_that_they_had_on_the_source() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn removed_passwords_leave_the_accounts_and_a_working_cluster() {
+async fn removed_passwords_leave_no_trace_in_the_files_of_a_working_cluster() {
     let (source, backups, archiver) = start_archiving(1).await;
     let accounts = "CREATE ROLE readers; GRANT SELECT ON shop.* TO readers; \
         CREATE USER two IDENTIFIED BY 'first' DEFAULT ROLE readers PASSWORD HISTORY 3; \
         ALTER USER two IDENTIFIED BY 'second' RETAIN CURRENT PASSWORD; \
-        CREATE DEFINER=two VIEW shop.v AS SELECT id FROM shop.w";
+        CREATE DEFINER=two VIEW shop.v AS SELECT id FROM shop.w; \
+        CREATE UNDO TABLESPACE own ADD DATAFILE 'own.ibu'; \
+        CREATE SERVER remote FOREIGN DATA WRAPPER mysql OPTIONS (PASSWORD 'TraceOfServer')";
     run_as_admin(&source, 0, accounts).await;
+    // These fill several pages, which then become free.
+    let former = Vec::from_iter((0..400).map(|it| format!("former{it}")));
+    let hash = format!("$A$005${:x<63}", "TraceOfAccount");
+    let created = former
+        .iter()
+        .map(|it| format!("{it} IDENTIFIED WITH caching_sha2_password AS '{hash}'"));
+    let (created, dropped) = (Vec::from_iter(created).join(","), former[50..].join(","));
+    let script = format!("CREATE USER {created}; DROP USER {dropped}");
+    let mut client = source.admin(0).await;
+    client.run(script).await;
     backups.create(&source, &[0], &["--name=first"]).await;
     // The restored server then creates the test's own account again.
     let later = "CREATE USER late IDENTIFIED WITH sha256_password BY 'third'; \
-        INSERT INTO shop.w VALUES (1); DROP USER hand@localhost";
+        INSERT INTO shop.w VALUES (1); DROP USER hand@localhost; \
+        XA START 'open'; INSERT INTO shop.w VALUES (2); XA END 'open'; XA PREPARE 'open'";
     run_as_admin(&source, 0, later).await;
     archiver.wait_for_round().await;
     archiver.stop().await;
@@ -140,13 +154,34 @@ async fn removed_passwords_leave_the_accounts_and_a_working_cluster() {
         results
     };
     assert_eq!(logins(&source).await, [true; 3]);
+    let hashes = "SELECT RIGHT(authentication_string, 43) FROM mysql.user WHERE user IN ('two', 'late') \
+        UNION SELECT RIGHT(password, 43) FROM mysql.password_history";
+    let mut traces = client.rows::<String>(hashes).await;
+    assert_eq!(traces.len(), 3);
+    traces.push("TraceOf".to_owned());
     drop(source);
 
-    let (mut cluster, _) = backups.restore(&["--remove-passwords"]).await;
+    let mut cluster = unstarted_cluster().await;
+    let copy = &cluster.instances[0];
+    let summary = backups.restore_into(copy, &["--remove-passwords"]).await;
+    let mut search = std::process::Command::new("grep");
+    search.args(["-rlF", &traces.join("\n")]);
+    let found = search.arg(copy.path("volume")).output().unwrap();
+    assert_eq!(found.status.code(), Some(1), "{found:?}");
+    assert_eq!(summary.unwrap().warnings, [""; 0]);
+    start_agent(&mut cluster, 0).await;
+    cluster.bootstrap().await;
+    cluster.enable_writes(0, 0).await;
     assert_eq!(logins(&cluster).await, [false; 3]);
     assert_eq!(cluster.rows::<u64>(0, "SELECT id FROM shop.v").await, [1]);
     let history = "SELECT COUNT(*) FROM mysql.password_history WHERE user='two'";
     assert_eq!(cluster.rows::<u64>(0, history).await, [0]);
+    let undo = "SELECT name FROM information_schema.innodb_tablespaces \
+        WHERE space_type='Undo' AND state='active' ORDER BY 1";
+    assert_eq!(
+        cluster.rows::<String>(0, undo).await,
+        ["innodb_undo_001", "innodb_undo_002", "own"]
+    );
     add_replica(&mut cluster).await;
     insert(&cluster, 0, 2).await;
     wait_until_applied(&cluster, 1, 0).await;
