@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
+use fake_api::fault::Fault;
 use manifests::labels::{ACCEPTED_SPEC, AGENT_IMAGE, UPDATE_AGENTS};
 use serde_json::{Value, json};
 
@@ -220,6 +221,21 @@ async fn cluster_that_waits_for_a_backup_frees_its_place() {
     );
     env.simulation().adjust_state = None;
     wait_for_reason(&env, &["a"], "UpToDate").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn cluster_in_a_terminating_namespace_frees_its_place() {
+    let (env, _process) = start(&[("a", 1), ("b", 1)]).await;
+    env.api.set_faults(Some(Box::new(|call| {
+        let is_of_a = call.body["metadata"]["name"] == "a-image-check";
+        is_of_a.then_some(Fault::NamespaceTerminating)
+    })));
+    for name in ["a", "b"] {
+        change(&env, &[name], "spec", "image", &json!("mysql:9.7.9"));
+        env.advance(SETTLE_TIME).await;
+    }
+    wait_for_reason(&env, &["b"], "UpToDate").await;
+    assert_eq!(deleted_instances(&env), ["pods/b-0"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -187,6 +187,8 @@ impl ResourceReconciler {
             .observe(started_at.elapsed().as_secs_f64());
 
         if errors.iter().any(ReconcileError::is_namespace_terminating) {
+            // A namespace can take any time to go, and the rollout cannot continue in it.
+            context.fleet.release(pass.key);
             self.back_off_terminating_namespace();
             return Some(RESYNC_INTERVAL);
         }
