@@ -120,7 +120,7 @@ fn reports_missing_storage_class_and_recovers() {
     unrelated_cluster();
     let class = "e2e-late";
     let cluster = ClusterFixture::create("class", &json!({"storage": {"storageClassName": class}}));
-    cluster.wait_for_problem(&["shop-0", &format!(r#""{class}" not found"#)]);
+    cluster.wait_for_problem(&["shop-0", &format!("StorageClass {class} does not exist")]);
     unrelated_cluster().wait_until_healthy();
     let harness = test_bed();
     let local = harness
