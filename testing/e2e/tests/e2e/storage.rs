@@ -134,7 +134,7 @@ fn storage_mistakes_are_corrected_by_applying_again() {
     let spec = |storage| json!({"replicas": 1, "storage": storage});
     let misspelled = spec(json!({"storageClassName": "lcoal", "size": "200Mi"}));
     let cluster = ClusterFixture::create("first-attempt", &misspelled);
-    cluster.wait_for_explanation(&["storage class lcoal is not bound"]);
+    cluster.wait_for_explanation(&["StorageClass lcoal does not exist"]);
 
     cluster.apply_spec(&spec(json!({"storageClassName": "local", "size": "200Mi"})));
     cluster.wait_for_explanation(&["200Mi is too small", "apply the manifest again"]);
