@@ -87,16 +87,18 @@ fn write_fields<'a>(
     }
 }
 
-/// Lists the messages of the validation rules.
+/// Lists the messages of the validation rules. A duration's type already links to its format.
 fn write_rules(schema: &JSONSchemaProps, page: &mut String) {
     let rules = schema.x_kubernetes_validations.iter().flatten();
-    for (index, rule) in rules.enumerate() {
+    let messages = rules.map(|it| it.message.as_deref().unwrap_or(&it.rule));
+    let messages = messages.filter_map(|it| match it.split_once(", such as") {
+        Some(("must be a duration", _)) => None,
+        Some((limit @ "must be a positive duration", _)) => Some(limit),
+        Some(_) | None => Some(it),
+    });
+    for (index, message) in messages.enumerate() {
         let start = if index == 0 { "\n" } else { "" };
-        let _ = writeln!(
-            page,
-            "{start}- {}",
-            escape(rule.message.as_deref().unwrap_or(&rule.rule))
-        );
+        let _ = writeln!(page, "{start}- {}", escape(message));
     }
 }
 
