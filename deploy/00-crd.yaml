@@ -6390,7 +6390,7 @@ spec:
                 maxLength: 1572864
                 type: string
               interruptedJobs:
-                description: UIDs of earlier Jobs for this backup, whose Pods were evicted or lost.
+                description: UIDs of earlier Jobs for this backup, which were interrupted by an eviction, a lost node or a change of primary.
                 items:
                   maxLength: 1572864
                   type: string

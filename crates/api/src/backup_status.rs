@@ -65,7 +65,7 @@ pub struct MySQLBackupStatus {
     /// True if the backup failed and a retry cannot help until the cause is corrected.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub permanent_failure: bool,
-    /// UIDs of earlier Jobs for this backup, whose Pods were evicted or lost.
+    /// UIDs of earlier Jobs for this backup, which were interrupted by an eviction, a lost node or a change of primary.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub interrupted_jobs: Vec<String>,
     /// Result of the test restore.

@@ -28,7 +28,7 @@ use crate::model::ordinal::parse_ordinal;
 const RETRY_DELAY_SECONDS: [i64; 5] = [60, 300, 900, 3600, 7200];
 /// Backups that the archiver asked for within this time count as attempts at the same problem.
 const REPEAT_WINDOW_SECONDS: i64 = 12 * 3600;
-/// How often a backup starts again after an eviction before it fails.
+/// How often a backup starts again after an interruption before it fails.
 const RESTARTS_MAX: usize = 3;
 /// How many automatic MySQLBackups are kept in each final phase.
 const HISTORY_LIMITS: [(BackupPhase, usize); 2] = [
@@ -165,8 +165,10 @@ fn follow_job(
     }
     if let JobState::Finished {
         result: JobResult::Failed(problem),
-        retry: Retry::Promptly,
+        retry,
     } = &job.state
+        && (*retry == Retry::Promptly
+            || (problem.reason == Reason::CloneFailed && has_new_primary(&snapshot.cluster, job)))
         && status.interrupted_jobs.len() < RESTARTS_MAX
     {
         let message = format!("{} The backup starts again.", problem.message);
@@ -178,6 +180,13 @@ fn follow_job(
         .into_iter()
         .chain(Step::set_status(backup, status))
         .collect()
+}
+
+/// A Job's donors are fixed at its creation. A rolling restart can promote one and restart the others.
+fn has_new_primary(cluster: &MySQLCluster, job: &ObservedJob) -> bool {
+    let status = cluster.status.iter();
+    let mut changes = status.flat_map(|it| it.last_switchover.iter().chain(&it.last_failover));
+    changes.any(|it| to_seconds(Some(&it.at)) >= Some(job.created_at))
 }
 
 /// The message of a Job that has failed without starting.

@@ -48,6 +48,32 @@ fn in_stage(stage: &str) -> JobState {
 const NOTHING: [&str; 0] = [];
 
 #[test]
+fn a_backup_that_loses_its_donors_in_a_change_of_primary_starts_again() {
+    for (reason, changed_at, phase) in [
+        ("CloneFailed", MIDNIGHT + 10, "Pending"),
+        ("CloneFailed", MIDNIGHT - 10, "Failed"),
+        ("StoreUnavailable", MIDNIGHT + 10, "Failed"),
+    ] {
+        let mut snapshot = snapshot(MIDNIGHT + 20);
+        let status = Arc::make_mut(&mut snapshot.cluster)
+            .status
+            .as_mut()
+            .unwrap();
+        status.last_switchover = Some(api::PrimaryChangeStatus {
+            at: to_time(changed_at),
+            from: "shop-1".into(),
+            to: "shop-0".into(),
+            reason: "rolling restart".into(),
+            write_gap_milliseconds: None,
+        });
+        let (result, retry) = (JobResult::Failed(problem(reason)), Retry::MayHelp);
+        snapshot.records = vec![record("a", MIDNIGHT, None)];
+        snapshot.job = Some(job("a", JobState::Finished { result, retry }));
+        assert_eq!(plan(&snapshot), [format!("set a {phase} {reason}")]);
+    }
+}
+
+#[test]
 fn missed_schedules_cause_one_backup() {
     assert_eq!(plan(&snapshot(MIDNIGHT + 2 * HOUR - 1)), NOTHING);
     assert_eq!(
