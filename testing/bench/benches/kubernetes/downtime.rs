@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use bench::gaps::gap_cells;
 use bench::in_use;
 use clap::{ValueEnum, value_parser};
-use drills::demo::{DemoRun, Fault, StepMeasurement, start_writer, stop_test_bed};
+use drills::demo::{DemoRun, Fault, StepMeasurement, WriterLoad, start_writer, stop_test_bed};
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use serde_json::{Value, json};
@@ -204,7 +204,7 @@ impl<'a> Benchmark<'a> {
             .as_ref()
             .map(|_| self.start_patient_writer(&name))
             .transpose()?;
-        let writer = start_writer(harness, &name, &table)?;
+        let writer = start_writer(harness, &name, &table, WriterLoad::Benchmark)?;
         let mut play = DemoRun::new(harness, name.clone(), writer, 0.0);
         let step = if matches!(case, Case::Node | Case::Shutdown) {
             self.take_node_down(&mut play, &case.fault())?

@@ -5,8 +5,8 @@
 use bench::gaps::{FaultTimings, table};
 use bench::phases::{self, print_breakdowns, step_gap};
 use drills::demo::{
-    DemoError, DemoRun, Fault, LeaderLocation, StepMeasurement, start_demo, start_test_bed,
-    start_writer, stop_test_bed, verify_demo,
+    DemoError, DemoRun, Fault, LeaderLocation, StepMeasurement, WriterLoad, start_demo,
+    start_test_bed, start_writer, stop_test_bed, verify_demo,
 };
 use testbed::harness::AgentPasswordWatcher;
 use testbed::image::MysqlImage;
@@ -55,7 +55,12 @@ pub(crate) fn measure(parts: &[BenchScenario], program: &Program) -> Result<(), 
     let mut terminal = Terminal::new();
     let harness = start_test_bed(MysqlImage::default(), || program.build(), &mut terminal)?;
     let passwords = AgentPasswordWatcher::start();
-    let mut play = start_demo(&harness, MysqlImage::default(), &mut terminal)?;
+    let mut play = start_demo(
+        &harness,
+        MysqlImage::default(),
+        WriterLoad::Benchmark,
+        &mut terminal,
+    )?;
     let name = play.name.clone();
     let account = FloorAccount::create(&harness, &name, &passwords)?;
     drop(passwords);
@@ -80,7 +85,7 @@ pub(crate) fn measure(parts: &[BenchScenario], program: &Program) -> Result<(), 
         let (title, history) = (series.load.title(), &series.proxy_history);
         print_breakdowns(title, "proxy", &report.steps, history, &actions);
     }
-    let mut writer = start_writer(&harness, &name, "katazuke_floor")?;
+    let mut writer = start_writer(&harness, &name, "katazuke_floor", WriterLoad::Benchmark)?;
     let mut script = FloorScript::take_over(&harness, &name, &account)?;
     for (part, fault) in parts.iter().filter_map(|it| Some((*it, it.floor_fault()?))) {
         if let Some(row) = rows.iter_mut().find(|row| row.title == fault.title()) {

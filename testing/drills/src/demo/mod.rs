@@ -53,6 +53,16 @@ pub enum CleanupPolicy {
     Keep,
 }
 
+/// The writer's load.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum WriterLoad {
+    /// About 45 writes a second. On two slow cores, the replicas of a debug build fall behind at 90,
+    /// and then a switchover waits for as long as the writer runs.
+    Demo,
+    /// Up to 170 writes a second, with probes that resolve a write gap to 20 ms.
+    Benchmark,
+}
+
 /// The cluster of examples/shop.yaml.
 pub fn demo_cluster_name() -> MysqlClusterName {
     MysqlClusterName::new("db", "shop")
@@ -77,7 +87,7 @@ pub fn demo(
     let mut terminal = Terminal::new();
     let harness = start_test_bed(mysql, build_debug, &mut terminal)?;
     Driver::Go.install(&terminal.progress())?;
-    let mut play = start_demo(&harness, mysql, &mut terminal)?;
+    let mut play = start_demo(&harness, mysql, WriterLoad::Demo, &mut terminal)?;
     play.report_mut().is_debug_build = true;
     let result = run_and_verify(&mut play, operator, at_the_end, &mut terminal);
     conclude(play.into_report(), result, &mut terminal)
@@ -181,12 +191,13 @@ pub fn start_test_bed(
 pub fn start_demo<'a>(
     harness: &'a TestHarness,
     mysql: MysqlImage,
+    load: WriterLoad,
     terminal: &mut Terminal,
 ) -> Result<DemoRun<'a>, DemoError> {
     let name = demo_cluster_name();
     harness.ensure_namespace(&name.namespace)?;
     let ready_seconds = example::create(harness, &name, mysql.reference(), terminal)?;
-    let writer = start_writer(harness, &name, TABLE)?;
+    let writer = start_writer(harness, &name, TABLE, load)?;
     terminal.log("started the writer: four clients and a probe use Service shop-primary");
     Ok(DemoRun::new(harness, name, writer, ready_seconds))
 }
@@ -195,16 +206,19 @@ pub fn start_writer(
     harness: &TestHarness,
     name: &MysqlClusterName,
     table: &str,
+    load: WriterLoad,
 ) -> Result<Writer, DemoError> {
+    let (pause_milliseconds, probes) = match load {
+        WriterLoad::Demo => (120, Probes::Sparse),
+        WriterLoad::Benchmark => (40, Probes::WithLogins),
+    };
     let arguments = RunArguments {
         target: harness.primary_target(name, table)?,
         record: history_path(),
         clients: 4,
-        // Three servers on two slow cores apply about a hundred writes a second. A replica
-        // that falls behind is no candidate, and then the machine is measured, not Katazuke.
-        pause_milliseconds: 40,
+        pause_milliseconds,
         seconds_max: WRITER_SECONDS_MAX,
-        probes: Probes::WithLogins,
+        probes,
     };
     Ok(Writer::start(CLIENT_NAMESPACE, &arguments)?)
 }

@@ -65,6 +65,8 @@ pub enum Probes {
     Concurrent,
     /// Also log in for each of 20 writes a second, to measure the application's downtime.
     WithLogins,
+    /// Like `with-logins`, but probe and log in no more often than a client writes.
+    Sparse,
     /// Use one session that pauses like the clients and waits for its response, as a client of the proxy should.
     Patient,
 }

@@ -43,19 +43,22 @@ pub async fn run(arguments: &RunArguments) -> Result<(), WorkloadError> {
     let (sender, attempts) = mpsc::unbounded_channel();
     let path = record.clone();
     let keeping = tokio::task::spawn_blocking(move || record_history(Some(&path), None, attempts));
-    let (set_pause, pause) = watch::channel(Duration::from_millis(*pause_milliseconds));
+    let pause = Duration::from_millis(*pause_milliseconds);
+    let (probe_interval, login_interval) = match probes {
+        Probes::Concurrent => (PROBE_INTERVAL, None),
+        Probes::WithLogins => (PROBE_INTERVAL, Some(LOGIN_INTERVAL)),
+        Probes::Sparse => (PROBE_INTERVAL.max(pause), Some(LOGIN_INTERVAL.max(pause))),
+        Probes::Patient => (PROBE_INTERVAL.max(pause), None),
+    };
+    let (set_pause, pause) = watch::channel(pause);
     let work = WorkloadConfig {
         endpoint,
         tables,
         clients: *clients,
         pause,
-        probe_interval: if is_patient {
-            PROBE_INTERVAL.max(Duration::from_millis(*pause_milliseconds))
-        } else {
-            PROBE_INTERVAL
-        },
+        probe_interval,
         max_concurrent_probes: if is_patient { 1 } else { MAX_CONCURRENT_PROBES },
-        login_interval: (*probes == Probes::WithLogins).then_some(LOGIN_INTERVAL),
+        login_interval,
         first_id: 1,
         track_gtids: false,
     };

@@ -13,7 +13,8 @@ use bench::phases::{self, print_breakdowns};
 use bench::sysbench::{self, OnExit, SteadyLoad};
 use clap::value_parser;
 use drills::demo::{
-    DemoError, DemoRun, Fault, TABLE, demo_cluster_name, start_writer, stop_test_bed, verify_demo,
+    DemoError, DemoRun, Fault, TABLE, WriterLoad, demo_cluster_name, start_writer, stop_test_bed,
+    verify_demo,
 };
 use testbed::harness::{HarnessError, StatusSnapshot, WaitOptions};
 use testbed::host::run;
@@ -66,7 +67,7 @@ pub(crate) fn measure(options: &Options) -> Result<(), DemoError> {
     let name = demo_cluster_name();
     let (harness, account, ready_seconds) =
         create_cluster(&options.program, &name, &manifest(&name), terminal)?;
-    let writer = start_writer(&harness, &name, TABLE)?;
+    let writer = start_writer(&harness, &name, TABLE, WriterLoad::Benchmark)?;
     let mut bench = Benchmark {
         options,
         account,

@@ -9,7 +9,8 @@ use bench::resources::memory;
 use bench::sysbench::{self, OnExit, SteadyLoad};
 use clap::value_parser;
 use drills::demo::{
-    DemoError, DemoRun, Fault, TABLE, demo_cluster_name, start_writer, stop_test_bed, verify_demo,
+    DemoError, DemoRun, Fault, TABLE, WriterLoad, demo_cluster_name, start_writer, stop_test_bed,
+    verify_demo,
 };
 use kube::ResourceExt;
 use serde_json::json;
@@ -76,7 +77,7 @@ pub(crate) fn measure(options: &Options) -> Result<(), DemoError> {
             .start_load(variant, 1, ONE_WRITER_SECONDS, terminal)?
             .stop()?;
     }
-    let writer = start_writer(&harness, &name, TABLE)?;
+    let writer = start_writer(&harness, &name, TABLE, WriterLoad::Benchmark)?;
     let mut play = DemoRun::new(&harness, name.clone(), writer, ready_seconds);
     let mut variants = options.variants.iter();
     let measured = variants.try_for_each(|it| bench.measure_faults(it, &mut play, terminal));
