@@ -25,6 +25,8 @@ use testbed::workload::{Writer, wall_micros};
 pub(super) const HEALTHY_SECONDS_MAX: u64 = 300;
 /// The timeout for a problem to be reported.
 const REPORT_SECONDS_MAX: u64 = 60;
+/// On slow cores, a replica never applies the backlog of a fault under the full load.
+const CATCH_UP_PAUSE_MILLISECONDS: u64 = 400;
 /// The size of a drill's cluster.
 pub(super) const INSTANCES: usize = 3;
 /// Acknowledged probes that show that writes work: about a quarter of a second.
@@ -337,21 +339,28 @@ impl<'a> DrillContext<'a> {
     }
 
     /// Checks Pod readiness and the leader's metrics too, because the status is stale right after a
-    /// fault.
+    /// fault. If the status reports replication lag, the writer slows down until the wait ends.
     pub(super) fn wait_until_healthy(&mut self) -> Result<StatusSnapshot, DrillError> {
         let wait = WaitOptions {
             what: "the cluster to be Healthy, and every Pod Ready",
             seconds_max: HEALTHY_SECONDS_MAX,
         };
         let name = self.name.clone();
+        let pause = self.writer.pause_milliseconds();
+        let writer = &mut self.writer;
         let found = self.harness.wait(&wait, self.terminal, &name, |harness| {
             let pods = harness.pods(&name)?;
-            let snapshot = harness
-                .snapshot(&name)?
-                .filter(StatusSnapshot::is_ready_and_healthy);
+            let snapshot = harness.snapshot(&name)?;
+            if let Some(snapshot) = &snapshot
+                && snapshot.message().contains("replication lag")
+            {
+                writer.set_pause(CATCH_UP_PAUSE_MILLISECONDS)?;
+            }
+            let snapshot = snapshot.filter(StatusSnapshot::is_ready_and_healthy);
             let all = pods.len() == INSTANCES && pods.iter().all(pod_is_ready);
             Ok(snapshot.filter(|_| all && leader_reports_healthy(harness, &name)))
         })?;
+        self.writer.set_pause(pause)?;
         Ok(found)
     }
 

@@ -72,6 +72,7 @@ pub struct Writer {
     record: PathBuf,
     log: PathBuf,
     history: WriteHistory,
+    pause_milliseconds: u64,
 }
 
 impl Writer {
@@ -116,11 +117,17 @@ impl Writer {
             record: record.clone(),
             log,
             history: WriteHistory::default(),
+            pause_milliseconds: *pause_milliseconds,
         })
+    }
+
+    pub fn pause_milliseconds(&self) -> u64 {
+        self.pause_milliseconds
     }
 
     /// Changes the pause of each client between two writes.
     pub fn set_pause(&mut self, milliseconds: u64) -> Result<(), WorkloadError> {
+        self.pause_milliseconds = milliseconds;
         let Some(input) = &mut self.child.stdin else {
             return Ok(());
         };
