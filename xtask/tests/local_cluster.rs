@@ -298,6 +298,7 @@ fn faults_take_effect_and_are_reversible() {
     a_second_up_keeps_the_cluster(&machine, &cluster);
     check_link_cut(&cluster);
     check_freeze_and_thaw(&cluster);
+    check_freeze_during_forks(&cluster);
     check_latency(&cluster);
     check_api_server_restart_and_audit_log(&cluster);
     check_etcd_restart(&cluster);
@@ -361,6 +362,20 @@ fn check_freeze_and_thaw(cluster: &Cluster) {
     );
     node.thaw().unwrap();
     assert!(sends_handshake(cluster, &pod));
+}
+
+/// On cgroup v1, about one in 15 of these freezes hangs at the first attempt.
+fn check_freeze_during_forks(cluster: &Cluster) {
+    let node = cluster.node("kz-2").unwrap();
+    let forks = "touch /tmp/fork; for i in 1 2 3 4; do \
+        timeout 60 sh -c 'while test -e /tmp/fork; do /bin/true; done' >/dev/null 2>&1 & done";
+    exec_in_pod(cluster, "db", forks).unwrap();
+    for _ in 0..100 {
+        node.freeze().unwrap();
+        node.thaw().unwrap();
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    exec_in_pod(cluster, "db", "rm /tmp/fork").unwrap();
 }
 
 /// Only the direction toward the Pod is delayed.

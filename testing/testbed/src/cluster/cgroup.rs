@@ -15,6 +15,8 @@ use super::ClusterError;
 use super::layout::PREFIX;
 
 const TIMEOUT_SECONDS: u64 = 30;
+/// A v1 cgroup can stay in `FREEZING` if a process forks meanwhile. It is then thawed for another try.
+const FREEZE_ATTEMPT: Duration = Duration::from_secs(1);
 
 fn hierarchies() -> Result<Vec<PathBuf>, ClusterError> {
     match Version::detect() {
@@ -179,17 +181,23 @@ pub(super) fn freeze(name: &str) -> Result<(), ClusterError> {
         Version::V1 => ("freezer.state", "FROZEN", "freezer.state", "FROZEN"),
         Version::V2 => ("cgroup.freeze", "1", "cgroup.events", "frozen 1"),
     };
-    set(&group.join(control), value)?;
     let deadline = Instant::now() + Duration::from_secs(TIMEOUT_SECONDS);
-    while !read(&group.join(status))?.contains(frozen) {
+    loop {
+        set(&group.join(control), value)?;
+        let attempt = Instant::now();
+        while attempt.elapsed() < FREEZE_ATTEMPT {
+            if read(&group.join(status))?.contains(frozen) {
+                return Ok(());
+            }
+            std::thread::sleep(Duration::from_millis(2));
+        }
+        thaw(name)?;
         if Instant::now() > deadline {
             return Err(ClusterError::CleanupFailed {
                 what: format!("the last running process of {name}"),
             });
         }
-        std::thread::sleep(Duration::from_millis(2));
     }
-    Ok(())
 }
 
 /// Resumes the processes of a frozen node.
