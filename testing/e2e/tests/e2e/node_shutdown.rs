@@ -17,8 +17,6 @@ use testbed::workload::{DurabilityCheck, Writer, read_from_namespace, wall_micro
 const SIGNAL_WINDOW: Duration = Duration::from_secs(2);
 /// Too short for a primary that waits for a switchover, so that the power-off interrupts it.
 const SHORT_STOP_TIMEOUT: Duration = Duration::from_secs(4);
-/// A failover after a lost node takes at least `silenceSeconds`.
-const SWITCHOVER_GAP_MILLISECONDS_MAX: u64 = 5_000;
 
 #[test]
 fn sigterm_to_mysqld_and_a_later_kill_lose_no_waiting_commit() {
@@ -104,7 +102,8 @@ fn shutdown_of_the_primarys_node_is_a_switchover() {
     let cluster = &create_cluster("poweroff", "Received");
     let _boot = Undo(boot_all_nodes);
     move_primary_away_from_operators(cluster);
-    let node = node_of(cluster, &roles(cluster).0);
+    let (primary, _) = roles(cluster);
+    let node = node_of(cluster, &primary);
     let mut writer = start_writer(cluster);
 
     let started = wall_micros();
@@ -112,12 +111,14 @@ fn shutdown_of_the_primarys_node_is_a_switchover() {
     wait_for_writes(cluster, &mut writer, 20);
     let gap = longest_gap_milliseconds(&mut writer, started);
     println!("writes stopped for {gap} ms");
-    assert!(gap < SWITCHOVER_GAP_MILLISECONDS_MAX, "{gap} ms");
 
     node.start().unwrap();
     wait_for_recovery(cluster, &mut writer);
     let status = cluster.wait_until_healthy().resource.status.unwrap();
     assert_eq!(status.last_failover, None);
+    let switchover = status.last_switchover.unwrap();
+    assert_eq!(switchover.from, primary);
+    assert_eq!(switchover.reason, "the primary is shutting down");
     cluster.stop_and_verify(writer);
 }
 
