@@ -354,7 +354,7 @@ impl ClusterFixture {
             record,
             clients,
             pause_milliseconds,
-            seconds_max: 900,
+            seconds_max: 1800,
             probes,
         };
         Writer::start(CLIENT_NAMESPACE, &arguments).unwrap()

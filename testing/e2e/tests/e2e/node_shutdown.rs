@@ -17,6 +17,9 @@ use testbed::workload::{DurabilityCheck, Writer, read_from_namespace, wall_micro
 const SIGNAL_WINDOW: Duration = Duration::from_secs(2);
 /// Too short for a primary that waits for a switchover, so that the power-off interrupts it.
 const SHORT_STOP_TIMEOUT: Duration = Duration::from_secs(4);
+const WRITER_PAUSE_MILLISECONDS: u64 = 40;
+/// On slow cores, a restarted replica barely outpaces the full load.
+const RECOVERY_PAUSE_MILLISECONDS: u64 = 1_000;
 
 #[test]
 fn sigterm_to_mysqld_and_a_later_kill_lose_no_waiting_commit() {
@@ -264,7 +267,7 @@ fn hold_until(cluster: &ClusterFixture, window: Duration, mut holds: impl FnMut(
 }
 
 fn start_writer(cluster: &ClusterFixture) -> Writer {
-    let mut writer = cluster.throttled_writer(4, 40);
+    let mut writer = cluster.throttled_writer(4, WRITER_PAUSE_MILLISECONDS);
     wait_for_writes(cluster, &mut writer, 60);
     writer
 }
@@ -289,6 +292,9 @@ fn longest_gap_milliseconds(writer: &mut Writer, since_micros: u64) -> u64 {
 /// The status and the Pods can still describe the time before the fault, so this also logs in.
 fn wait_until_all_instances_serve(cluster: &ClusterFixture) {
     cluster.wait_until("all instances to serve", |status| {
+        if !status.is_ready_and_healthy() {
+            return false;
+        }
         let pods = test_bed().pods(&cluster.name).unwrap();
         let serves = |pod| {
             pod_is_ready(pod)
@@ -296,12 +302,19 @@ fn wait_until_all_instances_serve(cluster: &ClusterFixture) {
                     .app_session(&cluster.name, &pod.name_any())
                     .is_ok()
         };
-        status.is_ready_and_healthy() && pods.len() == 3 && pods.iter().all(serves)
+        pods.len() == 3 && pods.iter().all(serves)
     });
 }
 
+/// The full load returns before the next fault.
 fn wait_for_recovery(cluster: &ClusterFixture, writer: &mut Writer) {
+    writer.set_pause(RECOVERY_PAUSE_MILLISECONDS).unwrap();
     wait_until_all_instances_serve(cluster);
+    cluster.wait_until("evictions to be allowed", |snapshot| {
+        let status = snapshot.resource.status.as_ref();
+        status.is_some_and(|status| status.disruption.is_none())
+    });
+    writer.set_pause(WRITER_PAUSE_MILLISECONDS).unwrap();
     wait_for_writes(cluster, writer, 60);
 }
 
