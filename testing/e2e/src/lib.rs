@@ -347,7 +347,7 @@ impl ClusterFixture {
         self.start_writer(1, pause_milliseconds, Probes::Patient)
     }
 
-    fn start_writer(&self, clients: u32, pause_milliseconds: u64, probes: Probes) -> Writer {
+    pub fn start_writer(&self, clients: u32, pause_milliseconds: u64, probes: Probes) -> Writer {
         let record = project_root().join(format!("target/e2e/{}.jsonl", self.name.namespace));
         let arguments = RunArguments {
             target: test_bed().primary_target(&self.name, TABLE).unwrap(),

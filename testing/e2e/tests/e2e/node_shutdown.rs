@@ -11,7 +11,9 @@ use kube::ResourceExt;
 use serde_json::json;
 use testbed::cluster::{CLIENT_NAMESPACE, Node, SYSTEMD_STOP_TIMEOUT};
 use testbed::harness::{AdminSession, PodProcesses, Signal, pod_is_ready};
-use testbed::workload::{DurabilityCheck, Writer, read_from_namespace, wall_micros, write_gap};
+use testbed::workload::{
+    DurabilityCheck, Probes, Writer, read_from_namespace, wall_micros, write_gap,
+};
 
 /// How long a signal has to make mysqld confirm a waiting commit, before the kill follows.
 const SIGNAL_WINDOW: Duration = Duration::from_secs(2);
@@ -127,17 +129,22 @@ fn shutdown_of_the_primarys_node_is_a_switchover() {
 
 #[test]
 fn weekly_restart_with_received() {
-    restart_all_servers(&create_cluster("weekly-received", "Received"));
+    let cluster = &create_cluster("weekly-received", "Received");
+    restart_all_servers(cluster, start_writer(cluster));
 }
 
 #[test]
 fn weekly_restart_with_fsynced() {
-    restart_all_servers(&create_cluster("weekly-fsynced", "Fsynced"));
+    let cluster = &create_cluster("weekly-fsynced", "Fsynced");
+    // The usual 50 probes a second can exceed what a replica fsyncs, so that none catches up.
+    // Probes keep the initial pause, while the clients follow `wait_for_recovery`.
+    let mut writer = cluster.start_writer(4, 200, Probes::Sparse);
+    wait_for_recovery(cluster, &mut writer);
+    restart_all_servers(cluster, writer);
 }
 
-fn restart_all_servers(cluster: &ClusterFixture) {
+fn restart_all_servers(cluster: &ClusterFixture, mut writer: Writer) {
     let _boot = Undo(boot_all_nodes);
-    let mut writer = start_writer(cluster);
     let mut step = |title: String, restart: &dyn Fn(&mut Writer)| {
         let (started, clock) = (wall_micros(), Instant::now());
         restart(&mut writer);
