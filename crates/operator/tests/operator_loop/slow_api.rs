@@ -8,7 +8,7 @@ use katazuke_core::record::Ordinal;
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, healthy_shop};
+use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages, healthy_shop};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{GROUP, NAMESPACE, TestEnv};
 
@@ -235,4 +235,51 @@ async fn webhook_that_hangs_for_one_namespace_does_not_delay_another() {
         durations[1] <= durations[0] + Duration::from_secs(1),
         "{durations:?}"
     );
+}
+
+/// As after a drain that evicts the leader and a replica. The primary's agent first responds after
+/// the pass that recreates the Pod or, with a slow read of the HA record, during that pass.
+#[tokio::test(start_paused = true)]
+async fn new_leader_with_work_to_do_does_not_suspect_the_primary() {
+    for seconds in [0, 2] {
+        let (env, leader) = healthy_shop(82, 3).await;
+        env.advance(SETTLE_TIME).await;
+        drop(leader);
+        let primary = env.primary("shop").unwrap();
+        let replica = format!("shop-{}", (primary.0 + 1) % 3);
+        env.api.delete("pods", &replica);
+        let is_gone = |env: &TestEnv| env.api.get("pods", NAMESPACE, &replica).is_none();
+        env.wait_for("the Pod to go", is_gone).await;
+        let earlier = env.api.with_store(|store| store.history.len());
+        let suspicions = event_messages(&env, "PrimarySuspected");
+        let created = event_messages(&env, "InstanceCreated").len();
+        delay(&env, seconds, |call| {
+            !call.is_write() && (call.plural, call.name) == ("mysqlclusters", "shop")
+        });
+        env.simulation()
+            .unresponsive
+            .insert(format!("shop-{primary}"));
+        let _next = OperatorProcess::start(&env, "operator-b", 0);
+        let has_taken_over = |env: &TestEnv| {
+            let leases = env.api.all("leases");
+            leases
+                .iter()
+                .any(|it| it["spec"]["holderIdentity"] == "operator-b")
+        };
+        env.wait_for("a new leader", has_taken_over).await;
+        env.advance(Duration::from_millis(500)).await;
+        env.simulation().unresponsive.clear();
+        env.advance(Duration::from_secs(5)).await;
+        env.api.set_faults(None);
+        wait_until_healthy(&env).await;
+        env.advance(SETTLE_TIME).await;
+
+        assert_eq!(event_messages(&env, "PrimarySuspected"), suspicions);
+        assert!(event_messages(&env, "InstanceCreated").len() > created);
+        let was_unclear = env.api.with_store(|store| {
+            let mut changes = store.history.iter().skip(earlier);
+            changes.any(|change| change.object["status"]["situation"] == "PrimaryUnclear")
+        });
+        assert!(!was_unclear, "with a delay of {seconds} s");
+    }
 }

@@ -21,7 +21,7 @@ use super::act::results::ActionResults;
 use super::cleanup::{LastKnownGtids, PostDeletionCleanup};
 use super::decision::{DecisionLog, PassDecision};
 use super::error::PassError;
-use super::events::reporter::EventReporter;
+use super::events::reporter::{EventReporter, publish_events};
 use super::events::rollback_archives::archives_by_instance;
 use super::managed_cluster::ManagedCluster;
 use super::metrics::ClusterMetrics;
@@ -84,6 +84,9 @@ struct HaReconciler {
     status: StatusWriter,
     metrics: ClusterMetrics,
     last_known_gtids: LastKnownGtids,
+    /// Whether the task had just started and was still connecting to agents when this pass captured
+    /// their states. The pass acts as usual, but does not report them as unreachable.
+    is_starting_up: bool,
 }
 
 impl HaReconciler {
@@ -104,6 +107,7 @@ impl HaReconciler {
             status: StatusWriter::default(),
             metrics: ClusterMetrics::new(context.metrics.clone(), cluster.metric_labels()),
             last_known_gtids: LastKnownGtids::default(),
+            is_starting_up: true,
             cluster,
         }
     }
@@ -176,6 +180,9 @@ impl HaReconciler {
         }
         resource_requests::spawn_config_validation(&self.cluster, &self.agents, cached);
         resource_requests::spawn_upgrade_check(shared, &self.agents);
+        // Before the snapshot, so that an agent that connects in between delays the report.
+        self.is_starting_up =
+            !self.events.has_reported() && self.agents.is_any_connecting(Instant::now());
         let snapshots = self.agents.snapshot(Instant::now());
         resource_requests::share_mysqld_states(&self.cluster, &snapshots);
         resource_requests::share_disk_usages(shared, cached, &snapshots);
@@ -239,7 +246,7 @@ impl HaReconciler {
             follows_progress(decision) || self.metrics.write_gap().awaits_commits(),
         );
         self.store_explanation(decision, resources);
-        if !self.is_starting_up() {
+        if !self.is_starting_up {
             self.metrics.update_cluster(observed, judgement, resources);
         }
         backup::share_clone_activity(&shared.backup, decision);
@@ -295,15 +302,28 @@ impl HaReconciler {
         resources: &ResourceReport,
         results: ActionResults,
     ) -> Result<(), PassError> {
-        if self.is_starting_up() && results.pending.is_empty() && !results.record_written {
-            return Ok(());
+        let observed = &decision.observed;
+        publish_events(
+            &self.cluster,
+            observed,
+            &results.base,
+            &results.pending.events,
+        );
+        if self.is_starting_up {
+            if !results.record_written {
+                return Ok(());
+            }
+            // The metrics were skipped, but must match the status.
+            self.metrics
+                .update_cluster(observed, &decision.judgement, resources);
         }
-        // The last agent may have connected during this pass, after metrics were skipped. Update
-        // them so that they match the status.
-        self.metrics
-            .update_cluster(&decision.observed, &decision.judgement, resources);
-        self.events
-            .publish(&self.cluster, &self.metrics, decision, resources, &results);
+        self.events.publish(
+            &self.cluster,
+            &self.metrics,
+            decision,
+            resources,
+            &results.base,
+        );
         let notices = self.events.notices();
         self.status
             .write(
@@ -320,12 +340,6 @@ impl HaReconciler {
     fn store_explanation(&self, decision: &PassDecision, resources: &ResourceReport) {
         let explanations = &self.cluster.context.explanations;
         explanations.store(&self.cluster.key, decision.explanation(resources));
-    }
-
-    /// Whether the task just started and is still connecting to agents. It acts as usual, but does
-    /// not report them as unreachable.
-    fn is_starting_up(&self) -> bool {
-        !self.events.has_reported() && self.agents.is_any_connecting(Instant::now())
     }
 
     fn timers(&self) -> Timers {

@@ -28,16 +28,6 @@ pub(in crate::cluster::ha) struct PendingReport {
 }
 
 impl PendingReport {
-    pub(crate) fn is_empty(&self) -> bool {
-        let Self {
-            events,
-            failure_message,
-            switchover,
-            failover,
-        } = self;
-        events.is_empty() && failure_message.is_none() && switchover.is_none() && failover.is_none()
-    }
-
     pub(crate) fn has_primary_change(&self) -> bool {
         self.switchover.is_some() || self.failover.is_some()
     }

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::{Level, MySQLClusterStatus};
-use katazuke_core::Situation;
+use api::{Level, MySQLCluster, MySQLClusterStatus};
 use katazuke_core::conditions::{self, InstanceReport};
 use katazuke_core::message::RejectedAnnotation;
 use katazuke_core::message::rejected_annotations;
 use katazuke_core::record::Ordinal;
+use katazuke_core::{Observed, Situation};
 
 use super::approvals::rejected_annotation_event;
 use super::manual_fence::fenced_instances_from_status;
@@ -17,7 +17,6 @@ use super::{
     HaEvent, InstanceEventState, fallback_pin_event, instance_change_events,
     source_difference_event,
 };
-use crate::cluster::ha::act::results::ActionResults;
 use crate::cluster::ha::decision::PassDecision;
 use crate::cluster::ha::managed_cluster::ManagedCluster;
 use crate::cluster::ha::metrics::ClusterMetrics;
@@ -49,34 +48,21 @@ impl EventReporter {
         &self.notices
     }
 
-    /// Publishes the events of the actions, then those for changes since the previous pass.
+    /// Publishes the events for changes since the previous pass.
     pub(crate) fn publish(
         &mut self,
         cluster: &ManagedCluster,
         metrics: &ClusterMetrics,
         decision: &PassDecision,
         resources: &ResourceReport,
-        results: &ActionResults,
+        base: &MySQLCluster,
     ) {
         let observed = &decision.observed;
         let reports = conditions::instance_reports(observed);
-        let stored = results.base.status.as_ref();
+        let stored = base.status.as_ref();
         let changes = self.change_events(cluster, metrics, decision, resources, stored, &reports);
         metrics.update_instances(observed, &reports);
-        let context = &cluster.context;
-        let is_new = stored.is_none_or(is_being_created);
-        for HaEvent { instance, event } in results.pending.events.iter().chain(&changes) {
-            context.publish(&*results.base, event.clone());
-            // The routine steps of a creation are reported only on the MySQLCluster.
-            if is_new && event.reason.level() == Level::Ok {
-                continue;
-            }
-            let pod =
-                instance.and_then(|it| context.caches.pods.get(&cluster.key, &observed.name(it)));
-            if let Some(pod) = pod {
-                context.publish(&*pod, event.clone());
-            }
-        }
+        publish_events(cluster, observed, base, &changes);
     }
 
     fn change_events(
@@ -181,5 +167,27 @@ impl EventReporter {
             .collect();
         self.rejected_annotations = rejected;
         new
+    }
+}
+
+/// Publishes each Event on the MySQLCluster, and on the Pod that it concerns.
+pub(in crate::cluster::ha) fn publish_events(
+    cluster: &ManagedCluster,
+    observed: &Observed,
+    base: &MySQLCluster,
+    events: &[HaEvent],
+) {
+    let context = &cluster.context;
+    let is_new = base.status.as_ref().is_none_or(is_being_created);
+    for HaEvent { instance, event } in events {
+        context.publish(base, event.clone());
+        // The routine steps of a creation are reported only on the MySQLCluster.
+        if is_new && event.reason.level() == Level::Ok {
+            continue;
+        }
+        let pod = instance.and_then(|it| context.caches.pods.get(&cluster.key, &observed.name(it)));
+        if let Some(pod) = pod {
+            context.publish(&*pod, event.clone());
+        }
     }
 }
