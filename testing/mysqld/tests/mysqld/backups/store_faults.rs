@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use super::{assert_contains, insert, restored_rows};
 use crate::tier::backup::{Archiver, Backups};
 use crate::tier::gateway::{Gateway, Reply};
-use crate::tier::{Cluster, sql::run_as_admin, stores::ObjectStore};
+use crate::tier::{Cluster, sql::run_as_admin, stores::ObjectStore, wait::wait_until};
 
 const OUTAGE: Duration = Duration::from_mins(1);
 const EXPIRE_ALL: &str = "--keep-for-seconds=0";
@@ -58,10 +58,11 @@ fn is(request: &Parts, method: &Method, part: &str) -> bool {
     request.method == method && request.uri.path().contains(part)
 }
 
-/// Kills the store at the first request for the fifth piece, and restarts it after [`OUTAGE`].
+/// Kills the store between the first piece and the fifth, and restarts it after [`OUTAGE`].
 async fn interrupt_at_fifth_piece(store: &mut ObjectStore, gateway: &Gateway, method: Method) {
     let (sender, reached) = oneshot::channel();
     let mut sender = Some(sender);
+    let prefix = method.to_string();
     gateway.set_rule(move |request| {
         if is(request, &method, "/000004") {
             sender.take().map(|it| it.send(()));
@@ -70,17 +71,22 @@ async fn interrupt_at_fifth_piece(store: &mut ObjectStore, gateway: &Gateway, me
         Reply::Forward
     });
     reached.await.unwrap();
+    // A download requests all pieces at once, so none may have arrived yet.
+    let is_first = |it: &str| it.starts_with(&prefix) && it.contains("/000000 ");
+    wait_until("the first piece", async || gateway.has_request(is_first)).await;
     gateway.set_rule(|_| Reply::Forward);
     store.interrupt(OUTAGE).await;
 }
 
+/// The ranges in which a download fetches its first pieces are different requests.
 #[track_caller]
 fn assert_each_piece_once(gateway: &Gateway, method: &str) {
     let mut requests = gateway.take_requests();
     requests.retain(|it| it.starts_with(method) && it.contains("/data/") && !it.contains('?'));
-    let pieces = BTreeSet::from_iter(&requests);
+    let pieces = BTreeSet::from_iter(requests.iter().map(|it| it.split(' ').nth(1)));
     assert!(pieces.len() > 4, "{requests:#?}");
-    assert_eq!(pieces.len(), requests.len(), "{requests:#?}");
+    let distinct = BTreeSet::from_iter(&requests);
+    assert_eq!(distinct.len(), requests.len(), "{requests:#?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -72,7 +72,12 @@ impl Gateway {
         *self.rule.lock().unwrap() = Box::new(rule);
     }
 
-    /// Returns the method and URI of the requests that succeeded since the last call.
+    /// Whether [`Self::take_requests`] would return a matching request.
+    pub fn has_request(&self, is_match: impl Fn(&str) -> bool) -> bool {
+        self.succeeded.lock().unwrap().iter().any(|it| is_match(it))
+    }
+
+    /// Returns the method, URI and range of the requests that succeeded since the last call.
     pub fn take_requests(&self) -> Vec<String> {
         std::mem::take(&mut self.succeeded.lock().unwrap())
     }
@@ -83,7 +88,8 @@ impl Gateway {
     ) -> Result<Response<BoxBody<Bytes, io::Error>>, Box<dyn Error + Send + Sync>> {
         let (request, body) = request.into_parts();
         let body = Full::new(body.collect().await?.to_bytes());
-        let line = format!("{} {}", request.method, request.uri);
+        let range = request.headers.get("range");
+        let line = format!("{} {} {range:?}", request.method, request.uri);
         let reply = self.rule.lock().unwrap()(&request);
         let whole = |content: Bytes| Full::new(content).map_err(io::Error::other).boxed();
         if let Reply::Refuse(status, code) = reply {
