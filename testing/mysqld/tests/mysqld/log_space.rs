@@ -1,5 +1,7 @@
 //! Binlogs and relay logs on small volumes.
 
+use std::time::Duration;
+
 use gtid::GtidSet;
 use mysql_async::prelude::Queryable;
 use wire::{AgentState, Command};
@@ -33,10 +35,15 @@ pub(crate) async fn start_on_small_volumes(replicas: &[usize], setting: &str) ->
     cluster
 }
 
-/// Each update logs two row images. The rate is limited in proportion to the volume.
+/// Writes a tenth of the volume per second.
 async fn write_binlogs(cluster: &Cluster, primary: usize, mebibytes: u64) {
+    write_paced(cluster, primary, mebibytes, Duration::from_millis(25)).await;
+}
+
+/// Each update logs two row images, which make 1 MiB.
+async fn write_paced(cluster: &Cluster, primary: usize, mebibytes: u64, interval: Duration) {
     let mut admin = cluster.admin(primary).await;
-    let mut pace = tokio::time::interval(std::time::Duration::from_millis(25));
+    let mut pace = tokio::time::interval(interval);
     pace.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     for _ in 0..mebibytes {
         pace.tick().await;
@@ -94,7 +101,10 @@ async fn stalled_replica_fills_no_volume_and_errant_transactions_are_kept() {
     write_binlogs(&cluster, 0, below_limit).await;
     wait_for_warning(&cluster, 2, "RelayLogFilling").await;
     assert!(!cluster.server(2).await.replication.unwrap().relay_log_full);
-    write_binlogs(&cluster, 0, VOLUME_MIB * 3 / 2 - below_limit).await;
+    // The agent gives up on the replica with about 70 MiB free, and then needs 1.5 s to end its
+    // blocked dump thread (fact 43). At this rate, the space lasts for 4 s.
+    let interval = Duration::from_millis(60);
+    write_paced(&cluster, 0, VOLUME_MIB * 3 / 2 - below_limit, interval).await;
     wait_for_warning(&cluster, 2, "RelayLogFull").await;
     cluster.execute(2, Command::Fence).await;
     let received = cluster.server(2).await.received();
